@@ -160,9 +160,9 @@ test-cluster: ## Run the short end-to-end tests that need a cluster. PRODUCT and
 	$(E2E) -timeout 60m $(if $(SKIP),-skip '$(SKIP)') ./test/e2e/... $(if $(PRODUCT),-args -product $(PRODUCT))
 
 .PHONY: robustness
-robustness: ## Inject random faults on the rig: SEED=1 FOR=10m. RACKS=1 uses two racks, REPLAY=FILE runs a saved schedule, SHRINK=1 cuts a failing one down, LOGS=1 prints all logs.
+robustness: ## Inject random faults on the rig: SEED=1 FOR=10m. SITE=bond,firewall overrides the seed's site, RACKS=1 uses two racks, REPLAY=FILE runs a saved schedule, SHRINK=1 cuts a failing one down, LOGS=1 prints all logs.
 	cd test/robustness && $(RIG) -timeout 0 -v -args -seed $(or $(SEED),1) -for $(or $(FOR),10m) -replay '$(abspath $(REPLAY))' \
-	  $(if $(FLOW_CACHE),-flow-cache) $(if $(RACKS),-racks) $(if $(SHRINK),-shrink) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
+	  $(if $(FLOW_CACHE),-flow-cache) $(if $(SITE),-site $(SITE)) $(if $(RACKS),-racks) $(if $(SHRINK),-shrink) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 
 .PHONY: e2e-all
 e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PARTS)))) ## Run all end-to-end tests, including the long ones. PART=rig, network, pods, routed, services, kube-proxy, rest, update, kubeadm, cilium or calico runs one part. SLOWDOWN=3 slows the clocks of emulated nodes.

@@ -13,6 +13,12 @@ const (
 	FailStaticBound = 2 * time.Second
 	// bfdBound is for a router to notice a dead director.
 	bfdBound = 2 * time.Second
+	// floatingBound is for the active host of a floating address.
+	floatingBound = 1500 * time.Millisecond
+	// cutOffBound is for a director that no longer reaches the real servers.
+	cutOffBound = 10 * time.Second
+	// A group does not move voluntarily after maxMoves within movesWindow.
+	maxMoves, movesWindow = 4, 3 * time.Minute
 	// nodeBound is for a node with pods.
 	nodeBound = 3 * time.Second
 	// silentBound is for faults that polling or a health check must find.
@@ -66,6 +72,9 @@ func (m *model) outageEnd(r Record, s Service) time.Duration {
 	if r.is(Tamper) {
 		return m.repairEnd(r)
 	}
+	if r.is(CutOff) && s.onDRHosts() {
+		return m.cutOffEnd(r)
+	}
 	if s.hasPods() && r.is(ServerDown, PodRollout) && r.hits(PodNodes...) {
 		// Only the API server reports the state of pods.
 		informed := func(t time.Duration) bool {
@@ -86,11 +95,35 @@ func (m *model) outageEnd(r Record, s Service) time.Duration {
 	return m.deadline(r.Applied, max(bound, m.hindrance(r, bound)), m.hasDirector)
 }
 
+// cutOffEnd returns when another director must serve. A handover needs gossip, the API server and a successor.
+func (m *model) cutOffEnd(cut Record) time.Duration {
+	healed := m.deadline(cut.Undone, silentBound, m.hasDirector)
+	moves := 1 // The first election.
+	for _, r := range m.records {
+		lasts := period{r.Began, r.Recovered + electionBound}
+		if !disturbsDirector(r) && !r.is(CutOff, Drain, BlockGossip, BlockAPI, SlowAPI) || r.Began == cut.Began {
+			continue
+		}
+		if !r.is(Drain) && lasts.overlaps(period{cut.Began, cut.Undone}) {
+			return healed
+		}
+		if lasts.overlaps(period{cut.Began - movesWindow, cut.Undone}) {
+			moves++
+		}
+	}
+	if moves >= maxMoves {
+		return healed
+	}
+	return min(healed, m.deadline(cut.Applied, cutOffBound, func(t time.Duration) bool { return m.hasServer(DR, t) }))
+}
+
 // detectionBound returns the bound for a fault of a host or a network on its own, or 0.
 func detectionBound(e Event, s Service) time.Duration {
 	server := e.hits(s.Servers()...) && (e.disconnects() || e.is(ServerDown))
 	director := e.hits(Directors...) && e.disconnects()
 	switch {
+	case server && s == Floating && e.disconnects():
+		return floatingBound
 	case server && !s.hasPods(), director && e.is(LoseInbound, LoseOutbound):
 		return silentBound
 	case server:
@@ -152,6 +185,8 @@ func (m *model) mayEnd(c Connection) bool {
 			return silence.overlaps(period{r.Began, m.repairEnd(r)})
 		case !silence.overlaps(period{r.Began, r.Recovered}):
 			return false
+		case r.is(CutOff):
+			return c.Service.onDRHosts()
 		case r.hits(c.Server) && (r.disconnects() || r.is(ServerDown, PodRollout)):
 			return true
 		default:
@@ -173,6 +208,6 @@ func (m *model) synced(c Connection, loss Record) bool {
 		return false
 	}
 	return !m.during(period{loss.Began - resyncDelay, c.Ended}, func(r Record) bool {
-		return r.Began != loss.Began && r.hits(Directors...) && (r.disconnects() || r.is(Tamper))
+		return r.Began != loss.Began && r.hits(Directors...) && (r.disconnects() || r.is(Tamper, CutOff))
 	})
 }

@@ -21,6 +21,7 @@ const (
 	Disconnect   Kind = "disconnect" // The host keeps its carrier.
 	LoseInbound  Kind = "lose-inbound"
 	LoseOutbound Kind = "lose-outbound"
+	CutOff       Kind = "cut-off" // A switch separates a director from DRHosts.
 	BlockGossip  Kind = "block-gossip"
 	BlockAPI     Kind = "block-api"
 	SlowAPI      Kind = "slow-api"
@@ -73,17 +74,24 @@ const (
 	Node Service = "node"
 	NAT  Service = "nat"
 	BGP  Service = "bgp"
+	// Floating is a floating address, and Selected has nodes as its real servers.
+	Floating Service = "floating"
+	Selected Service = "selected"
 	// Racks is the only service of the site with two racks.
 	Racks Service = "racks"
 )
 
 // Services lists the services of the site with one network.
-var Services = []Service{DR, Node, NAT, BGP}
+var Services = []Service{DR, Node, NAT, BGP, Floating, Selected}
 
 // Servers returns the hosts that answer for the service. A pod answers with the name of its node.
 func (s Service) Servers() []string {
-	return map[Service][]string{DR: DRHosts, BGP: DRHosts, Node: PodNodes, Racks: PodNodes, NAT: NATHosts}[s]
+	return map[Service][]string{
+		DR: DRHosts, BGP: DRHosts, Floating: DRHosts, Node: PodNodes, Racks: PodNodes, NAT: NATHosts, Selected: Workers,
+	}[s]
 }
+
+func (s Service) onDRHosts() bool { return slices.Equal(s.Servers(), DRHosts) }
 
 func (s Service) hasPods() bool { return s == Node || s == Racks }
 
@@ -136,7 +144,7 @@ func (e Event) Excludes(other Event) bool {
 
 func (e Event) part() string {
 	switch {
-	case e.disconnects(), e.is(BlockGossip):
+	case e.disconnects(), e.is(BlockGossip, CutOff):
 		return "network"
 	case e.is(BlockAPI, SlowAPI):
 		return "api"

@@ -39,6 +39,7 @@ func choices() []choice {
 		{weight: 6, kinds: []Kind{ServerDown}, hosts: slices.Concat(DRHosts, NATHosts, PodNodes)},
 		{weight: 2, kinds: []Kind{ServerDown}, hosts: NATHosts, together: true},
 		{weight: 10, kinds: link, hosts: Directors},
+		{weight: 6, kinds: []Kind{CutOff}, hosts: Directors},
 		{weight: 4, kinds: link, hosts: slices.Concat(Workers, DRHosts)},
 		{weight: 8, kinds: []Kind{BlockGossip, BlockAPI, FullDisk}, hosts: Directors},
 		{weight: 6, kinds: []Kind{BlockAPI, SlowAPI}, hosts: Nodes, together: true},
@@ -69,6 +70,8 @@ func (c choice) draw(random *rand.Rand, at time.Duration) Event {
 	case e.is(PowerCut):
 		e.For = seconds(random, 2, 8)
 		e.Detail = seconds(random, 0, 15).String()
+	case e.is(CutOff):
+		e.For += cutOffBound
 	case e.is(Tamper):
 		e.For = silentBound
 	case e.is(DirectorRollout):

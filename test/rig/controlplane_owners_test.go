@@ -47,9 +47,17 @@ func (c *controlPlane) awaitHandoverReady(t *testing.T, reason string) (conditio
 	return conditions
 }
 
-func TestControlPlaneOwnerDies(t *testing.T) {
+func TestControlPlaneOwnerDies(t *testing.T) { testOwnerDies(t, false) }
+
+func TestControlPlaneOwnerDiesBehindARPSuppression(t *testing.T) { testOwnerDies(t, true) }
+
+func testOwnerDies(t *testing.T, suppressed bool) {
 	rigtest.Long(t)
 	c := newControlPlane(t)
+	if suppressed {
+		c.suppressARP(t)
+		rigtest.Sh(t, "", "ip neigh replace "+rigtest.ControlPlaneVIP+" dev lan nud stale lladdr "+c.Directors[0].MAC)
+	}
 	owner, survivor := c.Directors[0], c.Directors[1]
 	rigtest.Sh(t, owner.Name, "ip address add "+temporaryVIP)
 	c.install(t)
@@ -72,6 +80,9 @@ func TestControlPlaneOwnerDies(t *testing.T) {
 	t.Log("the owner returns with the address, and without its pods")
 	owner.Boot(t)
 	rigtest.Sh(t, owner.Name, "ip address add "+temporaryVIP)
+	if suppressed {
+		rigtest.Sh(t, owner.Name, "busybox arping -U -c 1 -I eth0 "+rigtest.ControlPlaneVIP+" || true")
+	}
 	awaitOwner(t, owner, 10*time.Second)
 }
 

@@ -50,6 +50,15 @@ func TestFailStatic(t *testing.T) {
 		wantAnnouncer(t, first)
 		awaitOutput(t, 0, first.Name, "ip address show dev eth0", vip, false)
 	})
+	t.Run("requests with the VLAN ID 0 are answered, and others are not", func(t *testing.T) {
+		for id, want := range map[string]int{"0": 1, "7": 0} {
+			ipOn(t, network.Client, "link add tagged link eth0 up type vlan id "+id)
+			if got := rigtest.Announcers(t, network.Client, "tagged", vip); len(got) != want {
+				t.Errorf("%v answer on VLAN %s, want %d", got, id, want)
+			}
+			ipOn(t, network.Client, "link del tagged")
+		}
+	})
 	t.Run("a standby without gossip and API server replaces the kernel", func(t *testing.T) {
 		second.Cut(t, network.Gossip, network.API)
 		second.Director.Start(t)

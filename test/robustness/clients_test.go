@@ -167,7 +167,8 @@ func (c *clients) hold(ctx context.Context, host string, service robustness.Serv
 
 // expireNeighbors deletes the entries, because Linux keeps one for as long as TCP makes progress.
 func expireNeighbors(ctx context.Context, t *testing.T) {
-	floating := slices.Concat(gateways, vips[robustness.DR], vips[robustness.Node], vips[robustness.NAT])
+	floating := slices.Concat(gateways, vips[robustness.DR], vips[robustness.Node], vips[robustness.NAT],
+		vips[robustness.Floating], vips[robustness.Selected])
 	expire := func() error {
 		entries, err := netlink.NeighList(0, netlink.FAMILY_ALL)
 		for _, entry := range entries {

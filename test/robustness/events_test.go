@@ -97,7 +97,7 @@ func (s *site) impairAPI(t *testing.T, netem string, names []string) (undo func(
 
 var partitions = map[robustness.Kind]network.Partition{
 	robustness.Unplug: network.Cable, robustness.Disconnect: network.LAN, robustness.BlockGossip: network.Gossip,
-	robustness.LoseInbound: network.Inbound, robustness.LoseOutbound: network.Outbound,
+	robustness.LoseInbound: network.Inbound, robustness.LoseOutbound: network.Outbound, robustness.CutOff: network.Servers,
 }
 
 func (s *site) apply(t *testing.T, e robustness.Event, host string) (undo func()) {
@@ -137,10 +137,14 @@ func (s *site) apply(t *testing.T, e robustness.Event, host string) (undo func()
 func (s *site) cutPower(t *testing.T, node *rigtest.Node, bootDelay time.Duration) (undo func()) {
 	rigtest.Must(t, network.Cut(t.Context(), node.Name, network.All))
 	pod := s.pods[node.Name]
+	own := s.hosts[node.Name]
 	var cleanup sync.WaitGroup
 	cleanup.Go(func() {
 		time.Sleep(time.Second) // A real power cut takes no CPU time from the takeover.
 		rigtest.Must(t, syscall.Unmount(stateDir(node.Name), syscall.MNT_DETACH))
+		if own != nil {
+			own.stop()
+		}
 		node.PowerOff(t)
 		if pod != nil {
 			pod.powerOff(t)
@@ -149,7 +153,10 @@ func (s *site) cutPower(t *testing.T, node *rigtest.Node, bootDelay time.Duratio
 	return func() {
 		cleanup.Wait()
 		node.Boot(t)
-		mountStateDir(t, node.Name)
+		finishBoot(t, node.Name)
+		if own != nil {
+			own.start(t)
+		}
 		time.Sleep(bootDelay)
 		if pod != nil {
 			pod.boot(t)
@@ -160,17 +167,24 @@ func (s *site) cutPower(t *testing.T, node *rigtest.Node, bootDelay time.Duratio
 	}
 }
 
+// stopServer stops a host's own server and its pod.
 func (s *site) stopServer(t *testing.T, host string) (undo func()) {
-	pod := s.pods[host]
-	if pod == nil {
-		s.hosts[host].stop()
-		return func() { s.hosts[host].start(t) }
+	own, pod := s.hosts[host], s.pods[host]
+	if own != nil {
+		own.stop()
 	}
-	pod.stop()
-	pod.setReady(t, corev1.ConditionFalse)
+	if pod != nil {
+		pod.stop()
+		pod.setReady(t, corev1.ConditionFalse)
+	}
 	return func() {
-		pod.start(t)
-		pod.setReady(t, corev1.ConditionTrue)
+		if own != nil {
+			own.start(t)
+		}
+		if pod != nil {
+			pod.start(t)
+			pod.setReady(t, corev1.ConditionTrue)
+		}
 	}
 }
 

@@ -16,12 +16,13 @@ import (
 )
 
 var (
-	seed   = flag.Uint64("seed", 1, "the seed of the schedule")
-	length = flag.Duration("for", 3*time.Minute, "the length of the schedule")
-	replay = flag.String("replay", "", "run the schedule in this `file`, or each one in this directory, instead")
-	racks  = flag.Bool("racks", false, "use a site with two racks")
-	shrink = flag.Bool("shrink", false, "after a violation, look for the events that cause it")
-	logs   = flag.Bool("logs", false, "print the programs' complete logs")
+	seed     = flag.Uint64("seed", 1, "the seed of the schedule and the site")
+	siteFlag = flag.String("site", "", "`traits` of the site, or plain (default: those of the seed; plain for -replay and -racks)")
+	length   = flag.Duration("for", 3*time.Minute, "the length of the schedule")
+	replay   = flag.String("replay", "", "run the schedule in this `file`, or each one in this directory, instead")
+	racks    = flag.Bool("racks", false, "use a site with two racks")
+	shrink   = flag.Bool("shrink", false, "after a violation, look for the events that cause it")
+	logs     = flag.Bool("logs", false, "print the programs' complete logs")
 )
 
 func TestMain(m *testing.M) {
@@ -32,6 +33,7 @@ func TestMain(m *testing.M) {
 func TestRobustness(t *testing.T) {
 	// More threads would only add wake-ups, which are expensive to emulate.
 	t.Setenv("GOMAXPROCS", "1")
+	selectSite(t)
 	if *replay == "" {
 		test(t, fmt.Sprintf("SEED=%d,FOR=%s", *seed, *length), robustness.Generate(*seed, *length))
 		return
@@ -71,7 +73,8 @@ func test(t *testing.T, name string, schedule robustness.Schedule) {
 		}
 		suspects = robustness.Shrink(suspects, fails)
 	}
-	t.Errorf("%s has %d violations. To repeat the first, save these events and run make robustness REPLAY=FILE:\n%s", name, len(violations), suspects)
+	t.Errorf("%s has %d violations. To repeat the first, save these events and run make robustness SITE=%s REPLAY=FILE:\n%s",
+		name, len(violations), traits, suspects)
 }
 
 // run plays a schedule on a new site, and logs the timeline.

@@ -4,6 +4,8 @@ package robustness
 
 import (
 	"fmt"
+	"maps"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +17,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -26,12 +29,16 @@ import (
 
 // vips has an IPv4 and an IPv6 address for each service.
 var vips = map[robustness.Service][]string{
-	robustness.Node:  {"192.168.11.200", "fd00:11::200"},
-	robustness.DR:    {"192.168.11.201", "fd00:11::201"},
-	robustness.NAT:   {"192.168.11.202", "fd00:11::202"},
-	robustness.Racks: {"203.0.113.10", "2001:db8:113::10"},
-	robustness.BGP:   {"203.0.113.10", "2001:db8:113::10"},
+	robustness.Node:     {"192.168.11.200", "fd00:11::200"},
+	robustness.DR:       {"192.168.11.201", "fd00:11::201"},
+	robustness.NAT:      {"192.168.11.202", "fd00:11::202"},
+	robustness.Floating: {"192.168.11.203", "fd00:11::203"},
+	robustness.Selected: {"192.168.11.204", "fd00:11::204"},
+	robustness.Racks:    {"203.0.113.10", "2001:db8:113::10"},
+	robustness.BGP:      {"203.0.113.10", "2001:db8:113::10"},
 }
+
+var workerLabels = map[string]string{"role": "worker"}
 
 var gateways = []string{"10.70.0.1", "fd00:70::1"}
 
@@ -47,6 +54,9 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	s := &site{Rig: rigtest.NewEmpty(t, poolSpec(t)), nodes: map[string]*rigtest.Node{}, hosts: map[string]*server{}, pods: map[string]*pod{}}
+	if traits.Has(robustness.ARPSuppression) {
+		rigtest.Must(t, network.SuppressARP(t.Context(), network.Outside()...))
+	}
 	s.Create(t, &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: objects.Namespace, Name: v1alpha1.BGPSecret}, StringData: map[string]string{"router": "PASSWORD"},
 	})
@@ -62,10 +72,11 @@ func newSite(t *testing.T) *site {
 	}
 	s.Directors[0].Director.Start(t)
 	for i := range robustness.Workers {
-		s.addNode(t, network.Worker(i+1), map[string]string{})
+		s.addNode(t, network.Worker(i+1), maps.Clone(workerLabels))
 	}
 	if !*racks {
 		s.addHosts(t)
+		s.selectWorkers(t)
 	}
 	s.addService(t)
 	s.AwaitHolder(t, s.Directors[0])
@@ -96,7 +107,10 @@ func poolSpec(t *testing.T) func(*v1alpha1.DirectorPoolSpec) {
 		spec.Allow = []v1alpha1.AllowRule{
 			{Name: "services", Services: v1alpha1.ServicesAutomatic, Addresses: convert[v1alpha1.AddressRange](vips[robustness.Node])},
 			{
-				Addresses:   convert[v1alpha1.AddressRange](slices.Concat(vips[robustness.DR], vips[robustness.NAT], vips[robustness.BGP])),
+				Addresses: []v1alpha1.AddressRange{
+					"192.168.11.201-192.168.11.204", "fd00:11::201-fd00:11::204", "203.0.113.10", "2001:db8:113::10",
+				},
+				Nodes:       &v1alpha1.NodeGrant{Ports: []v1alpha1.GrantedPort{{Port: 80}, {Port: 80, Protocol: v1alpha1.ProtocolUDP}}},
 				RealServers: []v1alpha1.AddressRange{"0.0.0.0/0", "::/0"},
 			},
 		}
@@ -116,8 +130,8 @@ func (s *site) addNode(t *testing.T, host network.Host, labels map[string]string
 		labels[rigtest.RackLabel] = fmt.Sprint(rackOf[host.Name])
 	}
 	host.Sysctls = []string{"net.ipv6.conf.all.forwarding=1"}
-	s.nodes[host.Name] = s.AddNode(t, host, labels)
-	mountStateDir(t, host.Name)
+	s.nodes[host.Name] = s.AddNode(t, withTraits(host), labels)
+	finishBoot(t, host.Name)
 	return s.nodes[host.Name]
 }
 
@@ -148,7 +162,7 @@ func (s *site) daemons(host string) map[string]*rigtest.Daemon {
 
 // addHosts starts the external real servers and creates their VirtualServers.
 func (s *site) addHosts(t *testing.T) {
-	direct := slices.Concat(vips[robustness.DR], vips[robustness.BGP])
+	direct := slices.Concat(vips[robustness.Floating], vips[robustness.DR], vips[robustness.BGP])
 	for _, host := range robustness.DRHosts {
 		rigtest.Start(t, host, network.BinDir+"/realserver", "run", "--state-dir", network.StateDir(host), "--vip", strings.Join(direct, ","))
 		s.hosts[host] = startServer(t, host, host, direct)
@@ -170,9 +184,30 @@ func (s *site) addHosts(t *testing.T) {
 		bgp.Spec.Scheduler = v1alpha1.SchedulerMaglevHashing
 		bgp.Spec.SchedulerFlags = []v1alpha1.SchedulerFlag{v1alpha1.SchedulerFlagPort}
 		s.Create(t, bgp)
+		floating := virtualServer(robustness.Floating, family, lan...)
+		floating.Spec.Scheduler = ""
+		floating.Spec.Floating = &v1alpha1.Floating{}
+		s.Create(t, floating)
 		nat := virtualServer(robustness.NAT, family, translated[family]...)
 		nat.Spec.ForwardingMethod = v1alpha1.ForwardingMethodNAT
 		s.Create(t, nat)
+	}
+}
+
+// selectWorkers makes the workers themselves the real servers of a service.
+func (s *site) selectWorkers(t *testing.T) {
+	for _, name := range robustness.Workers {
+		node := s.nodes[name]
+		own := []string{node.IP(), netip.MustParsePrefix(node.Addresses[1]).Addr().String()}
+		patch := fmt.Appendf(nil, `[{"op":"add","path":"/status/addresses/-","value":{"type":"InternalIP","address":%q}}]`, own[1])
+		object := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		rigtest.Must(t, s.API.Status().Patch(t.Context(), object, client.RawPatch("application/json-patch+json", patch)))
+		s.hosts[name] = startServer(t, name, name, own)
+	}
+	for family := range vips[robustness.Selected] {
+		vs := virtualServer(robustness.Selected, family)
+		vs.Spec.NodeSelector = &metav1.LabelSelector{MatchLabels: workerLabels}
+		s.Create(t, vs)
 	}
 }
 
@@ -225,7 +260,11 @@ func (s *site) awaitSteady(t *testing.T) {
 		return nil
 	})
 	for _, vs := range list.Items {
-		s.AwaitReady(t, vs.Name)
+		if vs.Spec.Floating != nil {
+			s.AwaitCondition(t, vs.Name, v1alpha1.ConditionReady, v1alpha1.ReasonReady) // Its spare is not ready.
+		} else {
+			s.AwaitReady(t, vs.Name)
+		}
 	}
 }
 

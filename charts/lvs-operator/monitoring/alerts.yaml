@@ -107,6 +107,13 @@ groups:
     annotations:
       summary: '{{ $labels.instance }} is cut off from the network of the VIPs.'
       runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#packets-do-not-reach-ipvs
+  - alert: LVSDirectorCutOff
+    expr: lvs_director_cut_off_vips > 0
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $labels.instance }} cannot reach real servers that another director reaches.'
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/concepts/failover.md#unreachable-real-servers
   - alert: LVSDirectorOverloaded
     expr: max by (instance) (lvs_director_takeover_damped) == 1
     for: 1m

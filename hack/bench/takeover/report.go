@@ -84,24 +84,25 @@ func (s series) values(field func(row) int64) statistics {
 // table formats the rows as Markdown.
 func table(rows []row) string {
 	var b strings.Builder
-	b.WriteString("| event | system | rounds | outage, ms | failing, ms | failed requests | surviving connections | moves |\n")
-	b.WriteString("|---|---|---|---|---|---|---|---|\n")
+	b.WriteString("| event | system | rounds | outage, ms | failing, ms | failed requests | surviving connections | moves | CPU, % |\n")
+	b.WriteString("|---|---|---|---|---|---|---|---|---|\n")
 	for _, s := range group(rows) {
 		rounds := fmt.Sprint(len(s.rows))
 		if s.failed > 0 {
 			rounds += fmt.Sprintf(", and %d that could not be measured", s.failed)
 		}
 		if len(s.rows) == 0 {
-			fmt.Fprintf(&b, "| %s | %s | %s | | | | | |\n", s.event, s.name, rounds)
+			fmt.Fprintf(&b, "| %s | %s | %s | | | | | | |\n", s.event, s.name, rounds)
 			continue
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s of %d | %s of %d | %s |\n", s.event, s.name, rounds,
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s of %d | %s of %d | %s | %d |\n", s.event, s.name, rounds,
 			s.values(func(r row) int64 { return r.OutageMs }),
 			s.values(func(r row) int64 { return r.FailingMs }),
 			s.values(func(r row) int64 { return int64(r.Failed) }),
 			s.values(func(r row) int64 { return int64(r.Requests) }).median,
 			s.values(func(r row) int64 { return int64(r.Survived) }), plan.OpenConnections,
-			s.values(func(r row) int64 { return int64(r.Moves) }))
+			s.values(func(r row) int64 { return int64(r.Moves) }),
+			s.values(func(r row) int64 { return r.CPUPercent }).median)
 	}
 	return b.String()
 }

@@ -24,8 +24,8 @@ import (
 
 const (
 	vip = "192.168.11.200"
-	// rate is the number of new connections per second.
-	rate = 50
+	// The bounds for the number of new connections per second.
+	minRate, maxRate = 10, 50
 	// forwardingTime is the length of a step in which nothing fails, and settleTime how long the
 	// measurement continues after a change.
 	forwardingTime = 9 * time.Second
@@ -126,8 +126,18 @@ func describeDetection(check v1alpha1.HealthCheck) string {
 	return fmt.Sprintf("The health check removes a stopped web server after %s to %s.", shortest, shortest+check.Interval.Duration)
 }
 
+// sustainableRate returns a quarter of the rate of consecutive requests, so that emulated nodes do not starve.
+func (s *stage) sustainableRate(ctx context.Context) int {
+	const requests, headroom = 50, 4
+	client := load.SerialClient{Address: vip + ":80", Network: "tcp", Dial: s.deployment.Lab.Dial(cluster.Client), Timeout: farmTimeout}
+	began := time.Now()
+	client.Send(ctx, requests)
+	return min(max(int(requests/time.Since(began).Seconds()/headroom), minRate), maxRate)
+}
+
 // runSteps runs all steps while a client opens connections.
 func (s *stage) runSteps(ctx context.Context) ([]step, error) {
+	rate := s.sustainableRate(ctx)
 	loading, end := context.WithCancel(ctx)
 	recorder, wait := load.Start(loading, load.Options{
 		Address: vip + ":80", Network: "tcp", Rate: rate, Dial: s.deployment.Lab.Dial(cluster.Client),

@@ -29,6 +29,7 @@ const (
 	nodePort       = "n-"
 	managementPort = "m-"
 	backPort       = "k-"
+	trunkPort      = "t-"
 	routerPort     = "r-"
 )
 
@@ -78,6 +79,9 @@ func Add(ctx context.Context, hosts ...Host) error {
 		if err := Batch(ctx, "ip", host.configuration(), "-n", host.Name); err != nil {
 			return err
 		}
+		if err := locate(host.Name, true); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -99,7 +103,11 @@ func (h Host) cabling() []string {
 	}
 	switch {
 	case h.Management != "":
-		connect(nodePort, lan, "eth0 address "+h.MAC)
+		if h.Uplink == "" {
+			connect(nodePort, lan, "eth0 address "+h.MAC)
+		} else {
+			commands = append(commands, h.uplinkCabling(lan)...)
+		}
 		connect(managementPort, managementBridge, "eth1 address 52:54:00:99"+h.MAC[11:])
 	case h.Remote:
 		connect(hostPort, remoteBridge, "eth0 address "+h.MAC)
@@ -117,7 +125,7 @@ func (h Host) cabling() []string {
 
 // configuration returns the commands that run inside the host.
 func (h Host) configuration() []string {
-	commands := []string{"link set lo up", "link set eth0 up"}
+	commands := append(h.Uplink.configuration(), "link set lo up", "link set eth0 up")
 	for _, address := range h.Addresses {
 		commands = append(commands, "address add "+address+" dev eth0")
 	}
@@ -172,7 +180,7 @@ func PowerOff(ctx context.Context, host string) error {
 	if err := Signal(pids, syscall.SIGKILL); err != nil {
 		return err
 	}
-	links, err := ports(host, hostPort, nodePort, managementPort, backPort, routerPort)
+	links, err := ports(host, hostPort, nodePort, managementPort, backPort, routerPort, trunkPort)
 	for _, link := range links {
 		err = errors.Join(err, netlink.LinkDel(link))
 	}
@@ -185,5 +193,5 @@ func Reset(ctx context.Context) error {
 	for _, host := range hosts {
 		err = errors.Join(err, PowerOff(ctx, host.Name()))
 	}
-	return errors.Join(err, os.RemoveAll(LogDir))
+	return errors.Join(err, endSuppression(ctx), os.RemoveAll(LogDir))
 }

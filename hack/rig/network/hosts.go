@@ -56,6 +56,8 @@ type Host struct {
 	Name string
 	// MAC is the address of eth0.
 	MAC string
+	// Uplink applies to nodes.
+	Uplink Uplink
 	// Addresses belong to eth0, and include the prefix length.
 	Addresses []string
 	// Management is the address of eth1 with its prefix length. It is empty unless the host is a node.

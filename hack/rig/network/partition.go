@@ -21,6 +21,8 @@ const (
 	API Partition = "api"
 	// Peers drops all traffic between a node and the other nodes, on both networks.
 	Peers Partition = "peers"
+	// Servers drops all traffic between a node and the real servers on the LAN.
+	Servers Partition = "servers"
 	// Gossip drops a node's gossip and nothing else, as a firewall would.
 	Gossip Partition = "gossip"
 	// Inbound and Outbound drop one direction of a host's traffic on the LAN.
@@ -38,12 +40,12 @@ const (
 func Cut(ctx context.Context, host string, partition Partition) error {
 	switch partition {
 	case LAN:
-		return eachPort(host, netlink.LinkSetNoMaster, hostPort, nodePort)
+		return errors.Join(eachPort(host, netlink.LinkSetNoMaster, hostPort, nodePort), locate(host, false))
 	case Cable:
-		return eachPort(host, netlink.LinkSetDown, hostPort, nodePort)
+		return eachPort(host, netlink.LinkSetDown, hostPort, nodePort, trunkPort)
 	case All:
-		return eachPort(host, netlink.LinkSetNoMaster, hostPort, nodePort, managementPort, backPort)
-	case API, Peers, Gossip, Inbound, Outbound:
+		return errors.Join(eachPort(host, netlink.LinkSetNoMaster, hostPort, nodePort, managementPort, backPort), locate(host, false))
+	case API, Peers, Servers, Gossip, Inbound, Outbound:
 		if err := os.WriteFile(filterMarker(host), nil, 0o644); err != nil {
 			return err
 		}
@@ -55,7 +57,8 @@ func Cut(ctx context.Context, host string, partition Partition) error {
 
 // Heal removes all partitions of a host.
 func Heal(host string) error {
-	return errors.Join(removeFilter(host), eachPort(host, reconnect, hostPort, nodePort, backPort, managementPort))
+	return errors.Join(removeFilter(host), eachPort(host, netlink.LinkSetUp, trunkPort),
+		eachPort(host, reconnect, hostPort, nodePort, backPort, managementPort), locate(host, true))
 }
 
 // reconnect attaches a port to the bridge on which it was created.
@@ -99,6 +102,8 @@ func filterRules(host string, partition Partition) string {
 		case Peers:
 			drop(fmt.Sprintf("%s %q", direction[1], nodePort+"*"))
 			drop(fmt.Sprintf("%s %q", direction[1], managementPort+"*"))
+		case Servers:
+			drop(fmt.Sprintf("%s %q", direction[1], hostPort+"rs*"))
 		case Inbound, Outbound:
 			if (partition == Outbound) == (direction[0] == "iifname") {
 				rules = append(rules, fmt.Sprintf("%s { %q, %q } drop", direction[0], nodePort+host, hostPort+host))

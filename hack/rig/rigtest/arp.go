@@ -16,6 +16,9 @@ import (
 func Announcers(t *testing.T, host, device, vip string) (macs []string) {
 	t.Helper()
 	request := ethernet.ARP{Destination: ethernet.Broadcast, Op: ethernet.ARPRequest, SenderIP: netip.IPv4Unspecified(), TargetIP: netip.MustParseAddr(vip)}
+	if network.SuppressesARP() {
+		request.SenderIP = netip.MustParseAddr("192.168.11.9") // The bridge ignores requests without a sender.
+	}
 	var port ethernet.Port
 	Must(t, network.Do(host, func() error {
 		link, err := net.InterfaceByName(device)

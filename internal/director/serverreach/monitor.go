@@ -103,10 +103,10 @@ func (m *Monitor) Sync() Result {
 // unanswered echo requests: this director may have started after the host had died.
 func (m *Monitor) unserved(peers reports) map[netip.Addr]neighbor.Presence {
 	all := map[netip.Addr]neighbor.Presence{}
-	doubts := slices.ContainsFunc(peers, func(r report) bool { return len(r.unserved) > 0 })
+	anyReported := slices.ContainsFunc(peers, func(r report) bool { return len(r.unserved) > 0 })
 	for set, vips := range m.index.vips {
 		presence := set.presence(m.cfg.Watch)
-		if presence == neighbor.Alive || presence == neighbor.Resolved && !doubts {
+		if presence == neighbor.Alive || presence == neighbor.Resolved && !anyReported {
 			continue
 		}
 		for vip := range vips {

@@ -17,6 +17,7 @@ healthy:
   'lvs_director_kernel_answers{instance="a"}': '0x20'
   'lvs_director_unseen_groups{instance="a"}': '0x20'
   'lvs_director_isolated{instance="a"}': '0x20'
+  'lvs_director_cut_off_vips{instance="a"}': '0x20'
   'lvs_director_takeover_damped{instance="a"}': '0x20'
   'lvs_metrics_omitted_ports{instance="a"}': '0x20'
   'lvs_metrics_read_failed{instance="a"}': '0x20'
@@ -59,6 +60,8 @@ faults:
     'lvs_director_unseen_groups{instance="a"}': '1x20'
   LVSDirectorIsolated:
     'lvs_director_isolated{instance="a"}': '1x20'
+  LVSDirectorCutOff:
+    'lvs_director_cut_off_vips{instance="a"}': '2x20'
   LVSDirectorOverloaded:
     'lvs_director_takeover_damped{instance="a"}': '1x20'
   LVSVIPsFlapping:

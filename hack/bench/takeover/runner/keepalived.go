@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -17,7 +18,7 @@ func keepalivedConf(system plan.System, host string) string {
 	version, instance := "2", "    advert_int 1\n    authentication {\n        auth_type PASS\n        auth_pass 1111\n    }\n"
 	if system != plan.KeepalivedClassic {
 		// Version 3 has no authentication.
-		version, instance = "3", "    advert_int 0.1\n"
+		version, instance = "3", fmt.Sprintf("    advert_int %g\n", cmp.Or(system.ShortInterval().Seconds(), 0.1))
 	}
 	sync := ""
 	if system == plan.KeepalivedSync {
