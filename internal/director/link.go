@@ -57,7 +57,7 @@ func (s *session) newLink(name string) (link, error) {
 		armer := arming.New(s.env, s.director.cfg.Network.FailStatic, name, s.elections.Fence().Fresh)
 		l.armer = armer
 		l.monitor = l2.NewMonitor(s.env, l2.Config{
-			Interface: name, VIPs: s.vips.On(name), PeerAnnounced: s.elections.PeerAnnounced,
+			Interface: name, VIPs: s.vips.On(name), PeerAnnounced: s.elections.PeerAnnounced, Owner: s.director.Plans.Addresses.Owner,
 			OnClaim: func(vip netip.Addr) {
 				s.director.metrics.claims.Inc()
 				armer.Claimed(vip)

@@ -84,6 +84,10 @@ func testOwnerDies(t *testing.T, suppressed bool) {
 		rigtest.Sh(t, owner.Name, "busybox arping -U -c 1 -I eth0 "+rigtest.ControlPlaneVIP+" || true")
 	}
 	awaitOwner(t, owner, 10*time.Second)
+	for range 4 {
+		time.Sleep(3 * time.Second)
+		awaitOwner(t, owner, 0)
+	}
 }
 
 func TestControlPlaneNextOwner(t *testing.T) {

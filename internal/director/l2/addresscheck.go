@@ -188,6 +188,16 @@ func (c *AddressCheck) Claimed(key netstate.Key) (plan.Desired, error) {
 	return held.desired, AddressClaimed{VIP: key.Addr, MAC: held.owner, Nodes: strings.Join(held.desired.Holders, ", ")}
 }
 
+// Owner returns the other host that owns a VIP, or the zero MAC.
+func (c *AddressCheck) Owner(vip netip.Addr) ethernet.MAC {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if held := c.held[netstate.Key{Addr: vip}]; held != nil {
+		return held.owner
+	}
+	return ethernet.MAC{}
+}
+
 // Occupied returns the sorted VIPs that other hosts own.
 func (c *AddressCheck) Occupied() []netip.Addr {
 	return c.list(func(held *heldPlan) bool { return !held.owner.IsZero() })

@@ -60,6 +60,8 @@ type Config struct {
 	PeerAnnounced func(group int)
 	// OnClaim is called for each claim of a VIP by another host.
 	OnClaim func(vip netip.Addr)
+	// Owner is AddressCheck.Owner.
+	Owner func(vip netip.Addr) ethernet.MAC
 }
 
 // Monitor tracks who else claims the VIPs on one link. Its state outlives the link's announcers,

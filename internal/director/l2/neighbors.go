@@ -102,14 +102,14 @@ func (m *Monitor) redirect(ctx context.Context, network Network, announcer Annou
 	}
 }
 
-// mayRedirect lets a leader name only a host outside the pool. For a VIP that it has, a standby may
-// name only a single director.
+// mayRedirect lets a leader name only a host outside the pool, or the node to which it has left the address. For a
+// VIP that it has, a standby may name only a single director.
 func (m *Monitor) mayRedirect(vip netip.Addr, owners []ethernet.MAC) bool {
 	set := m.env.Peers()
 	if !slices.ContainsFunc(owners, func(mac ethernet.MAC) bool { return set.NodeByMAC(mac) != "" }) {
 		return !m.env.IsVIP(vip) || m.leads(vip)
 	}
-	return len(owners) == 1 && !m.leads(vip)
+	return len(owners) == 1 && (!m.leads(vip) || m.cfg.Owner(vip) == owners[0])
 }
 
 func (m *Monitor) leads(vip netip.Addr) bool {
