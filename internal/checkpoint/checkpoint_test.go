@@ -53,7 +53,10 @@ func example() Checkpoint {
 			}},
 			Owners: []Owner{{Service: service, Namespace: "shop", Name: "web"}},
 			Policies: []Policy{{
-				Service: service, Policy: plan.Policy{Quiesce: true, DrainTimeout: 30 * time.Second, SlowStart: time.Minute, Scale: 100, Quorum: 200, Hysteresis: 50, Sorry: netip.MustParseAddr("10.0.0.99")},
+				Service: service, Policy: plan.Policy{
+					Quiesce: true, DrainTimeout: 30 * time.Second, SlowStart: time.Minute, Scale: 100,
+					Quorum: 200, Hysteresis: 50, Sorry: netip.MustParseAddr("10.0.0.99"),
+				},
 			}},
 			Unready: []Unready{{Destination: destination, Why: "the pod is not Ready"}},
 			Links:   []string{"veth0"},
@@ -282,7 +285,11 @@ func keys() *rapid.Generator[Key] {
 func policies(service netstate.ServiceKey) *rapid.Generator[Policy] {
 	return rapid.Custom(func(t *rapid.T) Policy {
 		p := Policy{
-			Service: service, Policy: plan.Policy{Quiesce: rapid.Bool().Draw(t, "quiesce"), DrainTimeout: time.Duration(rapid.Int64Min(0).Draw(t, "drainTimeout")), SlowStart: time.Duration(rapid.Int64Min(0).Draw(t, "slowStart")), Scale: rapid.Uint32().Draw(t, "scale"), Quorum: rapid.Uint64().Draw(t, "quorum"), Hysteresis: rapid.Uint64().Draw(t, "hysteresis")},
+			Service: service, Policy: plan.Policy{
+				Quiesce: rapid.Bool().Draw(t, "quiesce"), DrainTimeout: time.Duration(rapid.Int64Min(0).Draw(t, "drainTimeout")),
+				SlowStart: time.Duration(rapid.Int64Min(0).Draw(t, "slowStart")), Scale: rapid.Uint32().Draw(t, "scale"),
+				Quorum: rapid.Uint64().Draw(t, "quorum"), Hysteresis: rapid.Uint64().Draw(t, "hysteresis"),
+			},
 		}
 		if rapid.Bool().Draw(t, "sorry") {
 			p.Sorry = addresses().Draw(t, "sorry server")

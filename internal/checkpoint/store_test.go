@@ -29,22 +29,28 @@ func examplePlan() plan.Desired {
 	service, destination := key.Owners[0].Service, key.Checks[0].Destination
 	delivery := netip.MustParseAddr("198.18.0.1")
 	return plan.Desired{
-		Stored: plan.Stored{Key: key.Key, State: key.State, Links: []string{"veth1", "veth2"}, Gateway: netip.PrefixFrom(key.Key.Addr, 24), Owners: map[netstate.ServiceKey]types.NamespacedName{service: {Namespace: "shop", Name: "web"}}, Checks: map[netstate.DestinationKey][]plan.Check{destination: {{
-			Name: "default", InitiallyUp: true, Weighs: true, OnFailure: "Remove",
-			Probe: health.Probe{
-				Target: health.Target{
-					Type: health.HTTP, Addr: netip.MustParseAddr("10.0.0.8"), Port: 8080, Params: health.ParamsOf(`{"http":{"path":"/a"}}`),
-					Server: netip.AddrPortFrom(destination.Addr, 80),
+		Stored: plan.Stored{Key: key.Key, State: key.State, Links: []string{"veth1", "veth2"},
+			Gateway: netip.PrefixFrom(key.Key.Addr,
+				24), Owners: map[netstate.ServiceKey]types.NamespacedName{service: {Namespace: "shop",
+				Name: "web"}}, Checks: map[netstate.DestinationKey][]plan.Check{destination: {{
+				Name: "default", InitiallyUp: true, Weighs: true, OnFailure: "Remove",
+				Probe: health.Probe{
+					Target: health.Target{
+						Type: health.HTTP, Addr: netip.MustParseAddr("10.0.0.8"), Port: 8080, Params: health.ParamsOf(`{"http":{"path":"/a"}}`),
+						Server: netip.AddrPortFrom(destination.Addr, 80),
+					},
+					Schedule: health.Schedule(key.Checks[0].Schedule),
 				},
-				Schedule: health.Schedule(key.Checks[0].Schedule),
-			},
-		}}}, Policies: map[netstate.ServiceKey]*plan.Policy{service: {
-			Quiesce: true, DrainTimeout: time.Minute, SlowStart: 30 * time.Second, Scale: 100, Quorum: 200, Hysteresis: 50,
-			Sorry: netip.MustParseAddr("192.168.11.250"), Proxied: true, Overrule: true,
-			SorryPort: 81, HostMethod: netstate.NAT, SeveralPorts: true, NoEjection: true,
-			Floating:  plan.Floating{Enabled: true, NoFailback: true, LastActive: destination.Addr},
-			RackBound: true, OutOfReach: true, NoEndpoints: true,
-		}}, Unready: map[netstate.DestinationKey]string{destination: "its pod is not Ready"}, Delivered: map[netstate.DestinationKey]plan.Delivered{destination: {By: delivery, Destination: key.State.Destinations[destination], Leaving: true}}, Nodes: map[netip.Addr]netip.Addr{delivery: netip.MustParseAddr("192.0.2.31")}},
+			}}}, Policies: map[netstate.ServiceKey]*plan.Policy{service: {
+				Quiesce: true, DrainTimeout: time.Minute, SlowStart: 30 * time.Second, Scale: 100, Quorum: 200, Hysteresis: 50,
+				Sorry: netip.MustParseAddr("192.168.11.250"), Proxied: true, Overrule: true,
+				SorryPort: 81, HostMethod: netstate.NAT, SeveralPorts: true, NoEjection: true,
+				Floating:  plan.Floating{Enabled: true, NoFailback: true, LastActive: destination.Addr},
+				RackBound: true, OutOfReach: true, NoEndpoints: true,
+			}}, Unready: map[netstate.DestinationKey]string{destination: "its pod is not Ready"},
+			Delivered: map[netstate.DestinationKey]plan.Delivered{
+				destination: {By: delivery, Destination: key.State.Destinations[destination], Leaving: true},
+			}, Nodes: map[netip.Addr]netip.Addr{delivery: netip.MustParseAddr("192.0.2.31")}},
 	}
 }
 

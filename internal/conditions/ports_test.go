@@ -27,7 +27,12 @@ func TestPortsListsEveryKindOfServer(t *testing.T) {
 	address := Address{
 		State: netstate.State{Destinations: map[netstate.DestinationKey]netstate.Destination{removed: idle, sorry: idle, node: serving}},
 		Desired: plan.Desired{
-			Stored:  plan.Stored{State: netstate.State{Destinations: map[netstate.DestinationKey]netstate.Destination{failing: serving, node: serving}}, Owners: map[netstate.ServiceKey]types.NamespacedName{service: {Name: "web"}}, Policies: map[netstate.ServiceKey]*plan.Policy{service: {Sorry: sorry.Addr}}, Delivered: map[netstate.DestinationKey]plan.Delivered{pod: {By: node.Addr, Destination: serving}}, Nodes: map[netip.Addr]netip.Addr{node.Addr: netip.MustParseAddr("192.0.2.31")}, Checks: map[netstate.DestinationKey][]plan.Check{failing: {check(health.ICMP)}, pod: {check(health.TCP), check(health.Node)}}},
+			Stored: plan.Stored{
+				State:     netstate.State{Destinations: map[netstate.DestinationKey]netstate.Destination{failing: serving, node: serving}},
+				Owners:    map[netstate.ServiceKey]types.NamespacedName{service: {Name: "web"}},
+				Policies:  map[netstate.ServiceKey]*plan.Policy{service: {Sorry: sorry.Addr}},
+				Delivered: map[netstate.DestinationKey]plan.Delivered{pod: {By: node.Addr, Destination: serving}}, Nodes: map[netip.Addr]netip.Addr{node.Addr: netip.MustParseAddr("192.0.2.31")}, Checks: map[netstate.DestinationKey][]plan.Check{failing: {check(health.ICMP)}, pod: {check(health.TCP), check(health.Node)}},
+			},
 			Servers: map[netstate.DestinationKey]plan.Server{pod: {Pod: "web-0", Weight: 2}},
 		},
 	}

@@ -84,7 +84,11 @@ func (f *farm) addService(vip string, port uint16, policy plan.Policy, members .
 		address = Address{
 			Director: "node-a", Programmed: true, State: netstate.New(),
 			Desired: plan.Desired{
-				Stored:  plan.Stored{Key: key, State: netstate.New(), Checks: map[netstate.DestinationKey][]plan.Check{}, Owners: map[netstate.ServiceKey]types.NamespacedName{}, Policies: map[netstate.ServiceKey]*plan.Policy{}, Unready: map[netstate.DestinationKey]string{}},
+				Stored: plan.Stored{
+					Key: key, State: netstate.New(), Checks: map[netstate.DestinationKey][]plan.Check{},
+					Owners: map[netstate.ServiceKey]types.NamespacedName{}, Policies: map[netstate.ServiceKey]*plan.Policy{},
+					Unready: map[netstate.DestinationKey]string{},
+				},
 				Servers: map[netstate.DestinationKey]plan.Server{},
 			},
 			Draining: map[netstate.DestinationKey]time.Time{}, QuorumLost: map[netstate.ServiceKey]struct{}{},

@@ -78,7 +78,10 @@ func TestStandbyReportsMissingAnnouncements(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &fakeLeases{}
 		w := &fakeGossip{view: gossip.View{Members: []gossip.Member{
-			{Node: "lb-2", Liveness: statetest.Alive, State: gossip.State{MAC: macOf2.String(), Claims: []gossip.Claim{{Epoch: 4, Confirmed: true}}}},
+			{
+				Node: "lb-2", Liveness: statetest.Alive,
+				State: gossip.State{MAC: macOf2.String(), Claims: []gossip.Claim{{Epoch: 4, Confirmed: true}}},
+			},
 		}}}
 		renew(l)
 		p := startGossipingMember(t, w, l, t.TempDir())

@@ -310,10 +310,23 @@ func TestPeerThatGossipsCandidacyCounts(t *testing.T) {
 			alone  bool
 		}{
 			{"unknown to gossip", gossip.Member{}, true},
-			{"candidate", gossip.Member{Node: "lb-2", Liveness: statetest.Alive, State: gossip.State{Candidacy: liveness.Candidacy{Candidate: true}}}, false},
+			{
+				"candidate", gossip.Member{
+					Node: "lb-2", Liveness: statetest.Alive, State: gossip.State{Candidacy: liveness.Candidacy{Candidate: true}},
+				}, false,
+			},
 			{"not a candidate", gossip.Member{Node: "lb-2", Liveness: statetest.Alive}, true},
-			{"candidate according to another member", gossip.Member{Node: "lb-2", Liveness: statetest.Alive, Relayed: true, State: gossip.State{Candidacy: liveness.Candidacy{Candidate: true}}}, true},
-			{"dead candidate", gossip.Member{Node: "lb-2", Liveness: statetest.Dead, State: gossip.State{Candidacy: liveness.Candidacy{Candidate: true}}}, true},
+			{
+				"candidate according to another member",
+				gossip.Member{
+					Node: "lb-2", Liveness: statetest.Alive, Relayed: true, State: gossip.State{Candidacy: liveness.Candidacy{Candidate: true}},
+				}, true,
+			},
+			{
+				"dead candidate", gossip.Member{
+					Node: "lb-2", Liveness: statetest.Dead, State: gossip.State{Candidacy: liveness.Candidacy{Candidate: true}},
+				}, true,
+			},
 		} {
 			w.set(func(w *fakeGossip) { w.view = gossip.View{Members: []gossip.Member{tc.member}} })
 			advance(2 * evaluateInterval)

@@ -140,7 +140,9 @@ func TestCandidacyWaitsForPeerGuards(t *testing.T) {
 		knownTo(p, lb2())
 		other := gossip.MAC{2, 0, 0, 0, 0, 77}
 		member := func(directors []gossip.MAC) gossip.Member {
-			return gossip.Member{Node: "lb-2", Liveness: statetest.Alive, LastSeen: time.Now(), State: gossip.State{MAC: lb2().MAC, Directors: directors}}
+			return gossip.Member{
+				Node: "lb-2", Liveness: statetest.Alive, LastSeen: time.Now(), State: gossip.State{MAC: lb2().MAC, Directors: directors},
+			}
 		}
 		relayed, dead := member([]gossip.MAC{other}), member([]gossip.MAC{other})
 		relayed.Relayed = true

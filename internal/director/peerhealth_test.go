@@ -38,7 +38,8 @@ func (w *fakeGossip) reportLeader(p *process, d plan.Desired, down string) {
 	now := p.current().env.Clock.Now()
 	w.set(func(w *fakeGossip) {
 		w.view = gossip.View{Members: []gossip.Member{{
-			Node: "lb-2", Liveness: statetest.Alive, LastSeen: now, State: gossip.State{Candidacy: liveness.Candidacy{Candidate: true}, Claims: []gossip.Claim{{Epoch: 1, Confirmed: true}}},
+			Node: "lb-2", Liveness: statetest.Alive, LastSeen: now,
+			State: gossip.State{Candidacy: liveness.Candidacy{Candidate: true}, Claims: []gossip.Claim{{Epoch: 1, Confirmed: true}}},
 		}}}
 		w.received = map[string]map[gossip.Service]gossip.ReceivedReport{"lb-2": {report.Service: {HealthReport: report, At: now}}}
 	})

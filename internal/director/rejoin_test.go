@@ -29,7 +29,10 @@ func rejoin(t *testing.T) *rejoined {
 	t.Helper()
 	r := &rejoined{gossip: &fakeGossip{}, leases: &fakeLeases{}}
 	claims := []gossip.Claim{{Epoch: 4, Confirmed: true}}
-	r.lb2 = gossip.Member{Node: "lb-2", Liveness: statetest.Alive, DirectClaims: claims, State: gossip.State{Candidacy: liveness.Candidacy{Candidate: true}, APIReachable: true, Claims: claims}}
+	r.lb2 = gossip.Member{
+		Node: "lb-2", Liveness: statetest.Alive, DirectClaims: claims,
+		State: gossip.State{Candidacy: liveness.Candidacy{Candidate: true}, APIReachable: true, Claims: claims},
+	}
 	n := newNode(11)
 	n.setOwners(gateway, stranger)
 	r.process = startGossiping(t, n, r.gossip, r.leases, t.TempDir())

@@ -83,7 +83,10 @@ func TestDecisionInvariantsWithGossip(t *testing.T) {
 		v := views().Draw(t, "view")
 		pastTime := pastTimes(v.Now)
 		for _, node := range []string{"b", "c"} {
-			w := PeerReport{Peer: Peer{Node: node, Candidacy: Candidacy{Candidate: rapid.Bool().Draw(t, "candidate")}}, APIReachable: rapid.Bool().Draw(t, "reachable")}
+			w := PeerReport{
+				Peer:         Peer{Node: node, Candidacy: Candidacy{Candidate: rapid.Bool().Draw(t, "candidate")}},
+				APIReachable: rapid.Bool().Draw(t, "reachable"),
+			}
 			w.LastSeen = pastTime.Draw(t, "last seen")
 			if !w.LastSeen.IsZero() {
 				w.Liveness = diedAt(pastTime.Draw(t, "dead"))
@@ -152,7 +155,8 @@ func TestRestartedProcessWaitsForGossip(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			v := View{
 				Now: at(tc.now), LeaseDuration: duration, Self: Self{Node: "a", Instance: "a2", Candidacy: eligible},
-				Contact: APIContact{Failed: at(5)}, Own: Own{Stalls: liveness.Stalls{StartedAt: at(0)}, Restored: true, Epoch: 7}, PeerReports: []PeerReport{tc.report},
+				Contact: APIContact{Failed: at(5)}, Own: Own{Stalls: liveness.Stalls{StartedAt: at(0)}, Restored: true, Epoch: 7},
+				PeerReports: []PeerReport{tc.report},
 			}
 			if d := Decide(v); d.Announce != tc.want {
 				t.Errorf("Decide() = %+v, want it to announce: %t", d, tc.want)

@@ -222,8 +222,11 @@ func views() *rapid.Generator[View] {
 			PeerAnnouncedAt: pastTime.Draw(t, "peerAnnouncedAt"),
 			Peers: rapid.SliceOfNDistinct(rapid.Custom(func(t *rapid.T) Peer {
 				return Peer{
-					Node:      rapid.SampledFrom([]string{"b", "c", "d"}).Draw(t, "peer"),
-					Candidacy: Candidacy{Candidate: rapid.Bool().Draw(t, "candidate"), Cordoned: rapid.Bool().Draw(t, "cordoned"), Impaired: rapid.Bool().Draw(t, "impaired"), Priority: rapid.Int32Range(0, 2).Draw(t, "priority")},
+					Node: rapid.SampledFrom([]string{"b", "c", "d"}).Draw(t, "peer"),
+					Candidacy: Candidacy{
+						Candidate: rapid.Bool().Draw(t, "candidate"), Cordoned: rapid.Bool().Draw(t, "cordoned"),
+						Impaired: rapid.Bool().Draw(t, "impaired"), Priority: rapid.Int32Range(0, 2).Draw(t, "priority"),
+					},
 				}
 			}), 0, 3, func(p Peer) string { return p.Node }).Draw(t, "peers"),
 			Own: Own{

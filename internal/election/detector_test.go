@@ -12,12 +12,14 @@ import (
 func standby() View {
 	return View{
 		Now: at(700), LeaseDuration: duration,
-		Self:        Self{Node: "a", Instance: "a1", Candidacy: eligible},
-		Peers:       []Peer{{Node: "b", Candidacy: eligible}},
-		Lease:       Lease{Known: true, Exists: true, Holder: "b", Instance: "b1", Epoch: 7, ChangedAt: at(0)},
-		Contact:     APIContact{Answered: at(0)},
-		Own:         Own{Epoch: 7, Stalls: liveness.Stalls{StartedAt: at(-60_000)}, LeaseSeenAt: at(-60_000)},
-		PeerReports: []PeerReport{{Peer: Peer{Node: "b", Candidacy: eligible}, Claim: Claim{Epoch: 7, Confirmed: true}, LastSeen: at(50), Liveness: diedAt(at(500))}},
+		Self:    Self{Node: "a", Instance: "a1", Candidacy: eligible},
+		Peers:   []Peer{{Node: "b", Candidacy: eligible}},
+		Lease:   Lease{Known: true, Exists: true, Holder: "b", Instance: "b1", Epoch: 7, ChangedAt: at(0)},
+		Contact: APIContact{Answered: at(0)},
+		Own:     Own{Epoch: 7, Stalls: liveness.Stalls{StartedAt: at(-60_000)}, LeaseSeenAt: at(-60_000)},
+		PeerReports: []PeerReport{
+			{Peer: Peer{Node: "b", Candidacy: eligible}, Claim: Claim{Epoch: 7, Confirmed: true}, LastSeen: at(50), Liveness: diedAt(at(500))},
+		},
 		Network: Network{
 			Probe:   NetworkProbe{Node: "b", Start: at(600), End: at(660), HostsProbed: 1, HostsReplied: 1},
 			Silence: Silence{Node: "b", NodeSince: at(660), VIPSince: at(600)},

@@ -130,10 +130,14 @@ func TestNoGroupToRequest(t *testing.T) {
 		"the requester has a higher priority": {[]string{"b", "b"}, Peer{Candidacy: Candidacy{Priority: 1}}, b},
 		"the requester is impaired":           {[]string{"b", "b"}, Peer{Candidacy: Candidacy{Impaired: true}}, b},
 		"the requester is cordoned":           {[]string{"b", "b"}, Peer{Candidacy: Candidacy{Cordoned: true}}, b},
-		"the holder is cordoned":              {[]string{"b", "b"}, Peer{}, Peer{Node: "b", Candidacy: Candidacy{Candidate: true, Cordoned: true}}},
-		"both are cordoned":                   {[]string{"b", "b"}, Peer{Candidacy: Candidacy{Cordoned: true}}, Peer{Node: "b", Candidacy: Candidacy{Candidate: true, Cordoned: true}}},
-		"no Lease has been read":              {[]string{"", ""}, Peer{}, b},
-		"the requester holds all groups":      {[]string{"a", "a", "a"}, Peer{}, b},
+		"the holder is cordoned": {
+			[]string{"b", "b"}, Peer{}, Peer{Node: "b", Candidacy: Candidacy{Candidate: true, Cordoned: true}},
+		},
+		"both are cordoned": {
+			[]string{"b", "b"}, Peer{Candidacy: Candidacy{Cordoned: true}}, Peer{Node: "b", Candidacy: Candidacy{Candidate: true, Cordoned: true}},
+		},
+		"no Lease has been read":         {[]string{"", ""}, Peer{}, b},
+		"the requester holds all groups": {[]string{"a", "a", "a"}, Peer{}, b},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tc.self.Node, tc.self.Candidate = "a", true

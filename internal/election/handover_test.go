@@ -66,17 +66,20 @@ func TestHandover(t *testing.T) {
 			now: 500, self: self(cordoned), peers: []Peer{peer("b", 0)}, lease: mine, own: holding, want: release("b", Cordoned),
 		},
 		"cordoned holder stays if all are cordoned": {
-			now: 500, self: self(cordoned), peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Cordoned: true}}}, lease: mine, own: holding, want: confirmed,
+			now: 500, self: self(cordoned), peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Cordoned: true}}},
+			lease: mine, own: holding, want: confirmed,
 		},
 		"impaired holder hands over to an unimpaired peer": {
-			now: 500, self: self(impaired), peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Impaired: true, Priority: 9}}, peer("c", 0)}, lease: mine,
+			now: 500, self: self(impaired),
+			peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Impaired: true, Priority: 9}}, peer("c", 0)}, lease: mine,
 			own: impairedSince(-4500), want: release("c", Impaired),
 		},
 		"impaired holder waits for the grace period": {
 			now: 499, self: self(impaired), peers: []Peer{peer("c", 0)}, lease: mine, own: impairedSince(-4500), want: until(500),
 		},
 		"impaired holder stays if all are impaired": {
-			now: 500, self: self(impaired), peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Impaired: true, Priority: 9}}}, lease: mine,
+			now: 500, self: self(impaired),
+			peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Impaired: true, Priority: 9}}}, lease: mine,
 			own: holding, want: confirmed,
 		},
 		"impaired holder stays without a candidate": {
@@ -90,26 +93,31 @@ func TestHandover(t *testing.T) {
 			want: until(600),
 		},
 		"cordoned holder does not hand over to an impaired peer": {
-			now: 500, self: self(cordoned), peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Impaired: true}}}, lease: mine, own: holding, want: confirmed,
+			now: 500, self: self(cordoned), peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Impaired: true}}},
+			lease: mine, own: holding, want: confirmed,
 		},
 		"impaired holder hands over to a cordoned peer": {
 			now: 500, self: self(impaired), peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Cordoned: true}}}, lease: mine,
 			own: impairedSince(-4500), want: release("b", Impaired),
 		},
 		"terminating holder falls back to an impaired peer": {
-			now: 500, self: self(leaving), peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Impaired: true}}}, lease: mine, own: holding,
+			now: 500, self: self(leaving), peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Impaired: true}}},
+			lease: mine, own: holding,
 			want: release("b", Leaving),
 		},
 		"impaired peer does not preempt an unimpaired holder": {
-			now: 500, self: self(nil), peers: []Peer{{Node: "c", Candidacy: Candidacy{Candidate: true, Impaired: true, Priority: 1}}}, lease: requestedBy("c"), own: holding, want: confirmed,
+			now: 500, self: self(nil), peers: []Peer{{Node: "c", Candidacy: Candidacy{Candidate: true, Impaired: true, Priority: 1}}},
+			lease: requestedBy("c"), own: holding, want: confirmed,
 		},
 		"priority decides between impaired directors": {
-			now: 500, self: self(impaired), peers: []Peer{{Node: "c", Candidacy: Candidacy{Candidate: true, Impaired: true, Priority: 1}}}, lease: requestedBy("c"), own: holding,
+			now: 500, self: self(impaired), peers: []Peer{{Node: "c", Candidacy: Candidacy{Candidate: true, Impaired: true, Priority: 1}}},
+			lease: requestedBy("c"), own: holding,
 			want: release("c", Preempted),
 		},
 		"impaired director ranks last": {
-			now: 0, self: self(impaired), peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Cordoned: true}}, peer("c", -1)}, lease: vacant(""),
-			want: Decision{Epoch: 7, NextAt: at(200), Reason: Vacant},
+			now: 0, self: self(impaired), peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Cordoned: true}}, peer("c", -1)},
+			lease: vacant(""),
+			want:  Decision{Epoch: 7, NextAt: at(200), Reason: Vacant},
 		},
 		"impaired director does not request": {
 			now: 2000, self: self(func(s *Self) { s.Priority, s.Impaired = 1, true }), peers: []Peer{peer("b", 0)}, lease: others,

@@ -10,7 +10,9 @@ import (
 // Gossip has fresher candidacy than the API server, but the group counts come from the Leases.
 func TestPeerTrackerMergeKeepsHeld(t *testing.T) {
 	peers := peerTracker{reports: []PeerReport{{Peer: Peer{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 7}}, LastSeen: at(0)}}}
-	if got, want := peers.merge([]Peer{{Node: "b", Held: 3}}, true)[0], (Peer{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 7}, Held: 3}); got != want {
+	if got, want := peers.merge([]Peer{{Node: "b", Held: 3}}, true)[0], (Peer{
+		Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 7}, Held: 3,
+	}); got != want {
 		t.Errorf("merge() = %+v, want %+v", got, want)
 	}
 }

@@ -40,10 +40,17 @@ func TestBalance(t *testing.T) {
 		"no request before the preemption delay":  {self(1, true), []Peer{peer(3)}, others, Own{CandidateSince: at(-4000)}, false, None},
 		"no request at the move limit":            {self(1, true), []Peer{peer(3)}, others, moved, false, None},
 		"no request while a valid one is pending": {self(1, true), []Peer{peer(3), c}, byC, ready, false, None},
-		"request replaces an invalid one":         {self(1, true), []Peer{peer(3), {Node: "c", Candidacy: eligible, Held: 2}}, byC, ready, false, Request},
-		"no repeated request":                     {self(1, true), []Peer{peer(3)}, func() Lease { l := others; l.RequestedBy = "a"; return l }(), ready, false, None},
-		"higher priority requests at any count":   {Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true, Priority: 1}, Local: Local{Held: 9}}, []Peer{peer(1)}, others, ready, false, Request},
-		"lower priority never requests":           {self(0, true), []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 1}, Held: 9}}, others, ready, false, None},
+		"request replaces an invalid one": {
+			self(1, true), []Peer{peer(3), {Node: "c", Candidacy: eligible, Held: 2}}, byC, ready, false, Request,
+		},
+		"no repeated request": {self(1, true), []Peer{peer(3)}, func() Lease { l := others; l.RequestedBy = "a"; return l }(), ready, false, None},
+		"higher priority requests at any count": {
+			Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true, Priority: 1}, Local: Local{Held: 9}},
+			[]Peer{peer(1)}, others, ready, false, Request,
+		},
+		"lower priority never requests": {
+			self(0, true), []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 1}, Held: 9}}, others, ready, false, None,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := Decide(View{

@@ -19,20 +19,29 @@ func TestHolderClearsObsoleteRequests(t *testing.T) {
 		want     Write
 		obsolete bool
 	}{
-		"no request":                      {peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 1}}}, want: Renew},
-		"requester is gone":               {by: "b", want: Renew, obsolete: true},
-		"requester is not a candidate":    {by: "b", peers: []Peer{{Node: "b", Candidacy: Candidacy{Priority: 1}}}, want: Renew, obsolete: true},
-		"requester has a higher priority": {by: "b", peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 1}}}, want: Release},
-		"requester has the same rank":     {by: "b", peers: []Peer{{Node: "b", Candidacy: eligible}}, want: Renew, obsolete: true},
-		"requester became cold":           {by: "b", peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Cold: true, Priority: 1}}}, want: Renew, obsolete: true},
-		"requester holds fewer groups":    {by: "b", self: Self{Local: Local{Held: 2}}, peers: []Peer{{Node: "b", Candidacy: eligible}}, want: Release},
-		"requester holds as many groups":  {by: "b", self: Self{Local: Local{Held: 2}}, peers: []Peer{{Node: "b", Candidacy: eligible, Held: 2}}, want: Renew, obsolete: true},
-		"requester is now the holder":     {by: "a", want: Renew, obsolete: true},
+		"no request":                   {peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 1}}}, want: Renew},
+		"requester is gone":            {by: "b", want: Renew, obsolete: true},
+		"requester is not a candidate": {by: "b", peers: []Peer{{Node: "b", Candidacy: Candidacy{Priority: 1}}}, want: Renew, obsolete: true},
+		"requester has a higher priority": {
+			by: "b", peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 1}}}, want: Release,
+		},
+		"requester has the same rank": {by: "b", peers: []Peer{{Node: "b", Candidacy: eligible}}, want: Renew, obsolete: true},
+		"requester became cold": {
+			by: "b", peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Cold: true, Priority: 1}}}, want: Renew, obsolete: true,
+		},
+		"requester holds fewer groups": {
+			by: "b", self: Self{Local: Local{Held: 2}}, peers: []Peer{{Node: "b", Candidacy: eligible}}, want: Release,
+		},
+		"requester holds as many groups": {
+			by: "b", self: Self{Local: Local{Held: 2}}, peers: []Peer{{Node: "b", Candidacy: eligible, Held: 2}}, want: Renew, obsolete: true,
+		},
+		"requester is now the holder": {by: "a", want: Renew, obsolete: true},
 		"preemption was disabled": {
 			by: "b", peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 1}}}, never: true, want: Renew, obsolete: true,
 		},
 		"request is only delayed": {
-			by: "b", peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 1}}}, own: Own{Moves: MoveLimiter{ReclaimedAt: at(-1000)}}, want: Renew,
+			by: "b", peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 1}}},
+			own: Own{Moves: MoveLimiter{ReclaimedAt: at(-1000)}}, want: Renew,
 		},
 		"renewal is not due": {by: "b", now: -600, want: None},
 	} {
@@ -90,7 +99,10 @@ func TestColdDirectorDoesNotRequest(t *testing.T) {
 
 func TestOnlyBestAvailableCandidateRequests(t *testing.T) {
 	peers := []Peer{{Node: "holder", Candidacy: eligible}, {Node: "best", Candidacy: Candidacy{Candidate: true, Priority: 2}}}
-	p := handoverPolicy{self: Self{Node: "a"}, holder: "holder", ranking: ranking{self: Peer{Node: "a", Candidacy: Candidacy{Candidate: true, Priority: 1}}, peers: peers}}
+	p := handoverPolicy{
+		self: Self{Node: "a"}, holder: "holder",
+		ranking: ranking{self: Peer{Node: "a", Candidacy: Candidacy{Candidate: true, Priority: 1}}, peers: peers},
+	}
 	if _, ok := p.requestAt(at(0), time.Time{}); ok {
 		t.Error("requestAt() allows a request although a better candidate is available")
 	}

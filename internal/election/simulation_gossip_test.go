@@ -108,7 +108,10 @@ func (n *node) sendGossip(start int) {
 
 func (n *node) record() *record {
 	r := &record{limit: deathAfter + time.Duration(n.w.rand.Float64()*float64(deathAfter/4)), api: true, peer: Peer{
-		Node: n.name, Candidacy: Candidacy{Candidate: n.candidate && !n.unfit, Impaired: n.impaired, Cordoned: n.cordoned, Priority: n.priority, Excluded: n.excluded && !n.undamped},
+		Node: n.name, Candidacy: Candidacy{
+			Candidate: n.candidate && !n.unfit, Impaired: n.impaired, Cordoned: n.cordoned,
+			Priority: n.priority, Excluded: n.excluded && !n.undamped,
+		},
 	}}
 	for _, p := range n.parts {
 		r.claims = append(r.claims, p.tracker.claim)

@@ -75,7 +75,9 @@ func (n *node) peers() []Peer {
 	for _, m := range n.w.nodes {
 		if m != n && (m.running && !m.terminating || n.w.now.Sub(m.died) < staleFor) {
 			peers = append(peers, Peer{
-				Node: m.name, Candidacy: Candidacy{Candidate: m.candidate && !m.unfit, Impaired: m.reportedImpaired, Cordoned: m.cordoned, Priority: m.priority, Excluded: m.excluded},
+				Node: m.name, Candidacy: Candidacy{
+					Candidate: m.candidate && !m.unfit, Impaired: m.reportedImpaired, Cordoned: m.cordoned, Priority: m.priority, Excluded: m.excluded,
+				},
 			})
 		}
 	}

@@ -150,7 +150,8 @@ func TestMissingMessagesCauseSilence(t *testing.T) {
 	expect := func(d time.Duration, what string, silentAt time.Duration) {
 		t.Helper()
 		m := b.list(after(d), resumedAt)[0]
-		if want := silentAt >= 0; m.Liveness.Lost() != want || want && !m.Liveness.LostAt.Equal(after(silentAt)) || m.Liveness.Is(liveness.Dead) {
+		if want := silentAt >= 0; m.Liveness.Lost() != want || want &&
+			!m.Liveness.LostAt.Equal(after(silentAt)) || m.Liveness.Is(liveness.Dead) {
 			t.Errorf("%s: %+v, want it silent after %s", what, m, silentAt)
 		}
 	}
@@ -206,7 +207,8 @@ func TestMemberThatLeftIsNotDead(t *testing.T) {
 	b.markDown("lb-2", noon)
 	b.applyState(stateOf(1, 1), nil, true, noon) // delayed in transit
 	m := b.list(after(time.Minute), time.Time{})[0]
-	if !m.Liveness.Is(liveness.Left) || m.Liveness.Is(liveness.Dead) || m.Liveness.Running() || len(m.State.Claims) != 0 || len(b.targets()) != 0 || len(b.relays()) != 0 {
+	if !m.Liveness.Is(liveness.Left) || m.Liveness.Is(liveness.Dead) || m.Liveness.Running() ||
+		len(m.State.Claims) != 0 || len(b.targets()) != 0 || len(b.relays()) != 0 {
 		t.Errorf("%+v, want it to have left, without claims and not as a target", m)
 	}
 	// A new process starts on the node.

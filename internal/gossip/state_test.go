@@ -19,7 +19,8 @@ import (
 func example() stateMessage {
 	return stateMessage{
 		State: State{
-			Node: "lb-1", Instance: "0b9f", MAC: "02:00:00:00:00:0b", Candidacy: liveness.Candidacy{Candidate: true, Cordoned: true, Priority: -3}, APIReachable: true,
+			Node: "lb-1", Instance: "0b9f", MAC: "02:00:00:00:00:0b",
+			Candidacy: liveness.Candidacy{Candidate: true, Cordoned: true, Priority: -3}, APIReachable: true,
 			Claims: []Claim{{Group: 0, Epoch: 7, Confirmed: true}, {Group: 31, Epoch: 1 << 40, Yielding: true}},
 		},
 		Started: 1764300000000000000, Number: 12, Interval: activeInterval,
@@ -50,7 +51,11 @@ func messages() *rapid.Generator[stateMessage] {
 		m := stateMessage{
 			State: State{
 				Node: name.Draw(t, "node"), Instance: name.Draw(t, "instance"), MAC: rapid.SampledFrom([]string{"", "02:00:00:00:00:0b"}).Draw(t, "mac"),
-				Candidacy:    liveness.Candidacy{Candidate: rapid.Bool().Draw(t, "candidate"), Impaired: rapid.Bool().Draw(t, "impaired"), Cordoned: rapid.Bool().Draw(t, "cordoned"), Cold: rapid.Bool().Draw(t, "cold"), Excluded: rapid.Bool().Draw(t, "excluded"), Priority: rapid.Int32().Draw(t, "priority")},
+				Candidacy: liveness.Candidacy{
+					Candidate: rapid.Bool().Draw(t, "candidate"), Impaired: rapid.Bool().Draw(t, "impaired"),
+					Cordoned: rapid.Bool().Draw(t, "cordoned"), Cold: rapid.Bool().Draw(t, "cold"),
+					Excluded: rapid.Bool().Draw(t, "excluded"), Priority: rapid.Int32().Draw(t, "priority"),
+				},
 				APIReachable: rapid.Bool().Draw(t, "api"),
 			},
 			Started: rapid.Int64Min(1).Draw(t, "started"), Number: rapid.Uint64Min(1).Draw(t, "number"),
@@ -79,7 +84,9 @@ func TestLargestStateFitsPacket(t *testing.T) {
 	m := stateMessage{
 		State: State{
 			Node: strings.Repeat("n", maxName), Instance: strings.Repeat("i", maxName), MAC: strings.Repeat("0", maxMAC),
-			Candidacy: liveness.Candidacy{Candidate: true, Impaired: true, Cordoned: true, Cold: true, Excluded: true, Priority: math.MinInt32}, APIReachable: true,
+			Candidacy: liveness.Candidacy{
+				Candidate: true, Impaired: true, Cordoned: true, Cold: true, Excluded: true, Priority: math.MinInt32,
+			}, APIReachable: true,
 		},
 		Started: math.MaxInt64, Number: math.MaxUint64, Interval: maxInterval, Leaving: true,
 	}

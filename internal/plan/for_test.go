@@ -43,7 +43,8 @@ func TestForBasicVirtualServer(t *testing.T) {
 				destinationKey(web, "192.168.11.135"): {Method: netstate.DR, Weight: 1},
 				destinationKey(web, "192.168.11.138"): {Method: netstate.DR, Weight: 2},
 			},
-		}, Owners: map[netstate.ServiceKey]types.NamespacedName{web: {Namespace: "shop", Name: "web"}}, Policies: map[netstate.ServiceKey]*Policy{web: {DrainTimeout: 30 * time.Second, Scale: 1, Quorum: 1}}},
+		}, Owners: map[netstate.ServiceKey]types.NamespacedName{web: {Namespace: "shop", Name: "web"}},
+			Policies: map[netstate.ServiceKey]*Policy{web: {DrainTimeout: 30 * time.Second, Scale: 1, Quorum: 1}}},
 	}
 	if diff := cmp.Diff(want, desired, byValue...); diff != "" {
 		t.Errorf("desired (-want +got):\n%s", diff)

@@ -72,7 +72,8 @@ func (r *resolver) checkRoute(node string, route topology.Route) *admission.Deni
 		// IPVS cannot tunnel to its own node.
 		return admission.Deny(reason, "director %s has no address of the VIP's IP family on the directors' network", node)
 	case !route.Addr.IsValid():
-		return admission.Deny(reason, "node %s is outside the directors' network and has no InternalIP of the VIP's IP family to tunnel to", node)
+		return admission.Deny(reason,
+			"node %s is outside the directors' network and has no InternalIP of the VIP's IP family to tunnel to", node)
 	default:
 		return nil
 	}

@@ -89,7 +89,8 @@ func TestSlowStartRestartsAfterEachFailure(t *testing.T) {
 
 func TestConcurrentRampsRespectTheMinimumStep(t *testing.T) {
 	_, memory, next := evaluate(withSlowStart(weights{testWeb1: 100}), observed(nil, 0), allUp, Memory{}, noon)
-	_, _, next2 := evaluate(withSlowStart(weights{testWeb1: 100, testWeb2: 100}), observed(weights{testWeb1: 10}, 0), allUp, memory, noon.Add(999*time.Millisecond))
+	_, _, next2 := evaluate(withSlowStart(weights{testWeb1: 100, testWeb2: 100}),
+		observed(weights{testWeb1: 10}, 0), allUp, memory, noon.Add(999*time.Millisecond))
 	if next != time.Second || next2 != slowstart.MinStep {
 		t.Errorf("next = %s and %s, want 1s and %s", next, next2, slowstart.MinStep)
 	}

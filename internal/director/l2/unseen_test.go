@@ -16,7 +16,9 @@ import (
 
 // newStandby returns a Monitor whose gossip reports that lb-3 leads group 0, and that member.
 func newStandby(refresh time.Duration) (*Monitor, *gossip.Member) {
-	members := []gossip.Member{{Node: "lb-3", Liveness: statetest.Alive, State: gossip.State{MAC: liveMAC.String(), Claims: []gossip.Claim{{Group: 0, Epoch: 3}}}}}
+	members := []gossip.Member{
+		{Node: "lb-3", Liveness: statetest.Alive, State: gossip.State{MAC: liveMAC.String(), Claims: []gossip.Claim{{Group: 0, Epoch: 3}}}},
+	}
 	m := newMonitor(&peers.Set{Gossip: gossip.View{Members: members}})
 	m.env.Update(func(v *state.View) { v.Pool.Refresh = refresh })
 	return m, &members[0]

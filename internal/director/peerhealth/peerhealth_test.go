@@ -86,7 +86,8 @@ func planOf(group int) plan.Desired {
 
 func TestDirectorPublishesOwnGroupsAndFollowsOthers(t *testing.T) {
 	env := statetest.NewEnv(2, &peers.Set{Gossip: gossip.View{Members: []gossip.Member{{
-		Node: "lb-2", Liveness: statetest.Alive, LastSeen: time.Now(), State: gossip.State{Claims: []gossip.Claim{{Group: 0, Epoch: 1}, {Group: 1, Epoch: 1}}},
+		Node: "lb-2", Liveness: statetest.Alive, LastSeen: time.Now(),
+		State: gossip.State{Claims: []gossip.Claim{{Group: 0, Epoch: 1}, {Group: 1, Epoch: 1}}},
 	}}}})
 	env.SetGroup(0, state.Group{Role: state.Role{Leader: true}})
 	g, w := &fakeGossip{received: map[string]map[gossip.Service]gossip.ReceivedReport{"lb-2": {}}}, &fakeWorker{}

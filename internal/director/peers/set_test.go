@@ -62,7 +62,9 @@ func TestGossipCompletesTheMACAddresses(t *testing.T) {
 func TestElectorateTrustsOnlyDirectGossip(t *testing.T) {
 	candidate := gossip.State{Candidacy: liveness.Candidacy{Candidate: true}}
 	set := Set{List: []Peer{{Node: "direct"}, {Node: "relayed"}, {Node: "silent"}}}
-	set.Gossip.Members = []gossip.Member{{Node: "direct", Liveness: alive, State: candidate}, {Node: "relayed", Liveness: alive, Relayed: true, State: candidate}}
+	set.Gossip.Members = []gossip.Member{
+		{Node: "direct", Liveness: alive, State: candidate}, {Node: "relayed", Liveness: alive, Relayed: true, State: candidate},
+	}
 	if got := set.Electorate(); len(got) != 1 || got[0].Node != "direct" {
 		t.Errorf("Electorate = %+v", got)
 	}

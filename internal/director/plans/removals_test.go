@@ -28,7 +28,10 @@ var addr = cmpopts.EquateComparable(netip.Addr{})
 func TestProbesAreChargedToTheirNamespaceAfterRestart(t *testing.T) {
 	service, probe := netstate.ServiceKey{Port: 80}, health.Probe{Target: health.Target{Type: health.TCP, Port: 80}}
 	desired := plan.Desired{
-		Stored: plan.Stored{Owners: map[netstate.ServiceKey]types.NamespacedName{service: {Namespace: "shop", Name: "web"}}, Checks: map[netstate.DestinationKey][]plan.Check{{Service: service}: {{Probe: probe}}}},
+		Stored: plan.Stored{
+			Owners: map[netstate.ServiceKey]types.NamespacedName{service: {Namespace: "shop", Name: "web"}},
+			Checks: map[netstate.DestinationKey][]plan.Check{{Service: service}: {{Probe: probe}}},
+		},
 	}
 	if got := probes(checkpoint.KeyOf(desired.Stored).Plan())[probe]; got != "shop" {
 		t.Errorf("the probe is charged to %q", got)

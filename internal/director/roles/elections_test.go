@@ -141,11 +141,13 @@ func TestPeerReportUsesOnlyThePeersOwnMessages(t *testing.T) {
 	}{
 		"never reached": {nil, []election.PeerReport{{Peer: peer}}},
 		"direct":        {[]gossip.Member{direct}, []election.PeerReport{full}},
-		"relayed":       {[]gossip.Member{relayed}, []election.PeerReport{{Peer: peer, LastSeen: at, Liveness: full.Liveness, Claim: full.Claim}}},
-		"silent":        {[]gossip.Member{silent}, []election.PeerReport{wantSilent}},
-		"dead":          {[]gossip.Member{dead}, []election.PeerReport{wantDead}},
-		"left":          {[]gossip.Member{left}, []election.PeerReport{{Peer: peer}}},
-		"unexpected":    {[]gossip.Member{unexpected}, []election.PeerReport{{Peer: peer}, other}},
+		"relayed": {
+			[]gossip.Member{relayed}, []election.PeerReport{{Peer: peer, LastSeen: at, Liveness: full.Liveness, Claim: full.Claim}},
+		},
+		"silent":     {[]gossip.Member{silent}, []election.PeerReport{wantSilent}},
+		"dead":       {[]gossip.Member{dead}, []election.PeerReport{wantDead}},
+		"left":       {[]gossip.Member{left}, []election.PeerReport{{Peer: peer}}},
+		"unexpected": {[]gossip.Member{unexpected}, []election.PeerReport{{Peer: peer}, other}},
 	} {
 		if diff := cmp.Diff(tc.want, peerReports(gossip.View{Members: tc.members}, []election.Peer{peer}, 1)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)

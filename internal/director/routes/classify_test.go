@@ -50,12 +50,16 @@ func TestClassify(t *testing.T) {
 		policy   bgp.Range
 		want     class
 	}{
-		"wrr":                {store: weighted, want: class{family: bgp.IPv4}},
-		"adopted":            {store: fakeStore{first: {}}, want: class{family: bgp.IPv4, group: spread}},
-		"removed":            {},
-		"gateway":            {store: weighted, gateways: []netip.Addr{first.Addr}},
-		"only L2":            {store: weighted, policy: bgp.Range{Spans: both, NoBGP: true}},
-		"in another rack":    {store: fakeStore{first: {Stored: plan.Stored{Key: first, Policies: map[netstate.ServiceKey]*plan.Policy{{Key: first}: {OutOfReach: true}}}}}},
+		"wrr":     {store: weighted, want: class{family: bgp.IPv4}},
+		"adopted": {store: fakeStore{first: {}}, want: class{family: bgp.IPv4, group: spread}},
+		"removed": {},
+		"gateway": {store: weighted, gateways: []netip.Addr{first.Addr}},
+		"only L2": {store: weighted, policy: bgp.Range{Spans: both, NoBGP: true}},
+		"in another rack": {
+			store: fakeStore{
+				first: {Stored: plan.Stored{Key: first, Policies: map[netstate.ServiceKey]*plan.Policy{{Key: first}: {OutOfReach: true}}}},
+			},
+		},
 		"no server":          {store: empty, want: class{family: bgp.IPv4}},
 		"withdrawn":          {store: empty, policy: withdraw},
 		"one port is served": {store: fakeStore{first: plantest.WithAlt(plantest.Plan(first), server)}, policy: withdraw, want: class{family: bgp.IPv4, policy: 1}},
