@@ -29,10 +29,13 @@ func examplePlan() plan.Desired {
 	service, destination := key.Owners[0].Service, key.Checks[0].Destination
 	delivery := netip.MustParseAddr("198.18.0.1")
 	return plan.Desired{
-		Stored: plan.Stored{Key: key.Key, State: key.State, Links: []string{"veth1", "veth2"},
+		Stored: plan.Stored{
+			Key: key.Key, State: key.State, Links: []string{"veth1", "veth2"},
 			Gateway: netip.PrefixFrom(key.Key.Addr,
-				24), Owners: map[netstate.ServiceKey]types.NamespacedName{service: {Namespace: "shop",
-				Name: "web"}}, Checks: map[netstate.DestinationKey][]plan.Check{destination: {{
+				24), Owners: map[netstate.ServiceKey]types.NamespacedName{service: {
+				Namespace: "shop",
+				Name:      "web",
+			}}, Checks: map[netstate.DestinationKey][]plan.Check{destination: {{
 				Name: "default", InitiallyUp: true, Weighs: true, OnFailure: "Remove",
 				Probe: health.Probe{
 					Target: health.Target{
@@ -50,7 +53,8 @@ func examplePlan() plan.Desired {
 			}}, Unready: map[netstate.DestinationKey]string{destination: "its pod is not Ready"},
 			Delivered: map[netstate.DestinationKey]plan.Delivered{
 				destination: {By: delivery, Destination: key.State.Destinations[destination], Leaving: true},
-			}, Nodes: map[netip.Addr]netip.Addr{delivery: netip.MustParseAddr("192.0.2.31")}},
+			}, Nodes: map[netip.Addr]netip.Addr{delivery: netip.MustParseAddr("192.0.2.31")},
+		},
 	}
 }
 

@@ -320,7 +320,8 @@ func TestPeerThatGossipsCandidacyCounts(t *testing.T) {
 				"candidate according to another member",
 				gossip.Member{
 					Node: "lb-2", Liveness: statetest.Alive, Relayed: true, State: gossip.State{Candidacy: liveness.Candidacy{Candidate: true}},
-				}, true,
+				},
+				true,
 			},
 			{
 				"dead candidate", gossip.Member{

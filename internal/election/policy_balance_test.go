@@ -46,7 +46,8 @@ func TestBalance(t *testing.T) {
 		"no repeated request": {self(1, true), []Peer{peer(3)}, func() Lease { l := others; l.RequestedBy = "a"; return l }(), ready, false, None},
 		"higher priority requests at any count": {
 			Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true, Priority: 1}, Local: Local{Held: 9}},
-			[]Peer{peer(1)}, others, ready, false, Request,
+			[]Peer{peer(1)},
+			others, ready, false, Request,
 		},
 		"lower priority never requests": {
 			self(0, true), []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 1}, Held: 9}}, others, ready, false, None,

@@ -212,7 +212,7 @@ type receipt struct {
 // only with direct ones, because a relayed copy may overtake it.
 func (r *record) outdated(m stateMessage, direct bool, now time.Time) bool {
 	switch {
-	case m.Started < r.newest.Started:
+	case m.Sequence.Started < r.newest.Sequence.Started:
 		return !direct || now.Sub(r.lastSeen) < clockResetTimeout
 	case direct:
 		return m.compare(r.direct) <= 0
@@ -223,7 +223,7 @@ func (r *record) outdated(m stateMessage, direct bool, now time.Time) bool {
 
 // relayed reports whether the newest state differs from the last direct one.
 func (r *record) relayed() bool {
-	return r.newest.Number > 0 && (r.direct.Number == 0 || !r.direct.equal(r.newest.State))
+	return r.newest.Sequence.Number > 0 && (r.direct.Sequence.Number == 0 || !r.direct.equal(r.newest.State))
 }
 
 // applyState stores a direct or relayed message, unless it is outdated.
@@ -240,13 +240,14 @@ func (t *memberTable) applyState(m stateMessage, raw []byte, direct bool, now ti
 	if late {
 		r.lateAt = now
 	}
-	if m.Started < r.newest.Started || m.compare(r.newest) > 0 {
+	if m.Sequence.Started < r.newest.Sequence.Started || m.compare(r.newest) > 0 {
 		r.newest = m
 		r.raw = slices.Clone(raw)
 		r.left = m.Leaving
 	}
 	recovered := late || direct && passed(before.silentAt(time.Time{}, t.minSilence), now)
-	changed := recovered || before.newest.Number == 0 || !before.newest.equal(r.newest.State) || before.relayed() != r.relayed() || before.left != r.left
+	changed := recovered || before.newest.Sequence.Number == 0 || !before.newest.equal(r.newest.State) ||
+		before.relayed() != r.relayed() || before.left != r.left
 	return receipt{changed: changed, needsJoin: direct && !r.joined && !r.left}
 }
 

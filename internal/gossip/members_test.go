@@ -18,8 +18,8 @@ func after(d time.Duration) time.Time { return noon.Add(d) }
 // stateOf returns a message of lb-2 that claims group 0, with its number as the epoch.
 func stateOf(started int64, number uint64) stateMessage {
 	return stateMessage{
-		State:   State{Node: "lb-2", Instance: "x", Claims: []Claim{{Epoch: int64(number)}}},
-		Started: started, Number: number, Interval: activeInterval,
+		State:    State{Node: "lb-2", Instance: "x", Claims: []Claim{{Epoch: int64(number)}}},
+		Sequence: sequence{Started: started, Number: number}, Interval: activeInterval,
 	}
 }
 

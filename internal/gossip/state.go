@@ -102,13 +102,18 @@ const (
 	maxInterval = 5 * time.Second
 )
 
-// stateMessage is a State on the wire. A node's messages are ordered by Started, then Number.
-type stateMessage struct {
-	State
+// sequence orders the messages of one node.
+type sequence struct {
 	// Started is when the sender's gossip started, in Unix nanoseconds by its own clock. Number
 	// counts its messages since then.
 	Started int64
 	Number  uint64
+}
+
+// stateMessage is a State on the wire.
+type stateMessage struct {
+	State
+	Sequence sequence
 	// Interval is when to expect the next message.
 	Interval time.Duration
 	// Leaving marks the final message of a graceful shutdown.
@@ -116,7 +121,7 @@ type stateMessage struct {
 }
 
 func (m stateMessage) compare(n stateMessage) int {
-	return cmp.Or(cmp.Compare(m.Started, n.Started), cmp.Compare(m.Number, n.Number))
+	return cmp.Or(cmp.Compare(m.Sequence.Started, n.Sequence.Started), cmp.Compare(m.Sequence.Number, n.Sequence.Number))
 }
 
 var errNewer = errors.New("message requires a newer version")
@@ -159,8 +164,8 @@ func encodeState(m stateMessage) ([]byte, error) {
 	buf := appendNumber(make([]byte, 0, 256), fieldMinVersion, stateVersion)
 	buf = appendString(buf, fieldNode, m.Node)
 	buf = appendString(buf, fieldInstance, m.Instance)
-	buf = appendNumber(buf, fieldStarted, uint64(m.Started))
-	buf = appendNumber(buf, fieldNumber, m.Number)
+	buf = appendNumber(buf, fieldStarted, uint64(m.Sequence.Started))
+	buf = appendNumber(buf, fieldNumber, m.Sequence.Number)
 	buf = appendNumber(buf, fieldInterval, uint64(m.Interval.Milliseconds()))
 	buf = appendNumber(buf, fieldFlags, packFlags(m.Candidate, m.Impaired, m.Cordoned, m.Cold, m.APIReachable, m.Leaving, m.Excluded))
 	buf = appendNumber(buf, fieldPriority, protowire.EncodeZigZag(int64(m.Priority)))
@@ -241,9 +246,9 @@ func decodeState(buf []byte) (stateMessage, error) {
 		case fieldInstance:
 			m.Instance, err = v.text(maxName)
 		case fieldStarted:
-			m.Started, err = v.int64()
+			m.Sequence.Started, err = v.int64()
 		case fieldNumber:
-			m.Number, err = v.number(math.MaxUint64)
+			m.Sequence.Number, err = v.number(math.MaxUint64)
 		case fieldInterval:
 			m.Interval, err = v.milliseconds()
 		case fieldFlags:
@@ -289,7 +294,7 @@ func (m stateMessage) validate() error {
 		return errors.New("invalid MAC address")
 	case len(m.Unserved) > MaxUnserved || !slices.IsSorted(m.Unserved):
 		return errors.New("unserved VIPs are unsorted or too many")
-	case m.Started <= 0 || m.Number == 0:
+	case m.Sequence.Started <= 0 || m.Sequence.Number == 0:
 		return errors.New("missing sequence number")
 	case m.Interval < time.Millisecond || m.Interval > maxInterval:
 		return fmt.Errorf("invalid message interval %s", m.Interval)

@@ -23,7 +23,7 @@ func example() stateMessage {
 			Candidacy: liveness.Candidacy{Candidate: true, Cordoned: true, Priority: -3}, APIReachable: true,
 			Claims: []Claim{{Group: 0, Epoch: 7, Confirmed: true}, {Group: 31, Epoch: 1 << 40, Yielding: true}},
 		},
-		Started: 1764300000000000000, Number: 12, Interval: activeInterval,
+		Sequence: sequence{Started: 1764300000000000000, Number: 12}, Interval: activeInterval,
 	}
 }
 
@@ -58,7 +58,7 @@ func messages() *rapid.Generator[stateMessage] {
 				},
 				APIReachable: rapid.Bool().Draw(t, "api"),
 			},
-			Started: rapid.Int64Min(1).Draw(t, "started"), Number: rapid.Uint64Min(1).Draw(t, "number"),
+			Sequence: sequence{Started: rapid.Int64Min(1).Draw(t, "started"), Number: rapid.Uint64Min(1).Draw(t, "number")},
 			Interval: time.Duration(rapid.IntRange(1, 5000).Draw(t, "every")) * time.Millisecond, Leaving: rapid.Bool().Draw(t, "leaving"),
 		}
 		for group := range MaxGroups {
@@ -88,7 +88,7 @@ func TestLargestStateFitsPacket(t *testing.T) {
 				Candidate: true, Impaired: true, Cordoned: true, Cold: true, Excluded: true, Priority: math.MinInt32,
 			}, APIReachable: true,
 		},
-		Started: math.MaxInt64, Number: math.MaxUint64, Interval: maxInterval, Leaving: true,
+		Sequence: sequence{Started: math.MaxInt64, Number: math.MaxUint64}, Interval: maxInterval, Leaving: true,
 	}
 	for group := range MaxGroups {
 		m.Claims = append(m.Claims, Claim{Group: group, Epoch: math.MaxInt64, Confirmed: true, Yielding: true})
@@ -250,4 +250,16 @@ func FuzzDecode(f *testing.F) {
 		}
 		unbundle(buf)
 	})
+}
+
+func TestUnservedKeepsUnknownApartFromEmpty(t *testing.T) {
+	for _, want := range [][]VIPHash{nil, {}, {2, 1 << 31}} {
+		m := example()
+		m.Unserved = want
+		encoded, encodeErr := encodeState(m)
+		got, err := decodeState(encoded)
+		if err := errors.Join(encodeErr, err); err != nil || !cmp.Equal(got.Unserved, want) {
+			t.Errorf("got %#v and %v, want %#v", got.Unserved, err, want)
+		}
+	}
 }

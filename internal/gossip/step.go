@@ -135,7 +135,9 @@ func (g *Gossip) interval() time.Duration {
 // stateMessage encodes the state with the next sequence number. g.mu must be held.
 func (g *Gossip) stateMessage(leaving bool) []byte {
 	g.number++
-	buf, err := encodeState(stateMessage{State: *g.state, Started: g.started, Number: g.number, Interval: g.interval(), Leaving: leaving})
+	buf, err := encodeState(stateMessage{
+		State: *g.state, Sequence: sequence{Started: g.started, Number: g.number}, Interval: g.interval(), Leaving: leaving,
+	})
 	if err != nil {
 		g.warnings.warn("Failed to encode this director's gossip state", "error", err)
 		return nil

@@ -130,7 +130,7 @@ func (d *director) prepare() *director {
 // program applies a plan in netstate's text form and returns the outcome.
 func (d *director) program(text string) (outcome programmer.Outcome) {
 	d.t.Helper()
-	d.worker.Program(plan.Desired{Key: key, State: kerneltest.Parse(d.t, text)})
+	d.worker.Program(plan.Desired{Stored: plan.Stored{Key: key, State: kerneltest.Parse(d.t, text)}})
 	eventually(d.t, "programming", func() error {
 		outcome, _ = d.worker.Store.Outcome(key)
 		if !outcome.Programmed && outcome.Err == nil {

@@ -80,13 +80,16 @@ func testOwnerDies(t *testing.T, suppressed bool) {
 	t.Log("the owner returns with the address, and without its pods")
 	owner.Boot(t)
 	rigtest.Sh(t, owner.Name, "ip address add "+temporaryVIP)
-	if suppressed {
-		rigtest.Sh(t, owner.Name, "busybox arping -U -c 1 -I eth0 "+rigtest.ControlPlaneVIP+" || true")
+	if !suppressed {
+		awaitOwner(t, owner, 10*time.Second)
+		return
 	}
-	awaitOwner(t, owner, 10*time.Second)
-	for range 4 {
-		time.Sleep(3 * time.Second)
-		awaitOwner(t, owner, 0)
+	// The switch keeps whichever of the two has announced last, and that one must keep answering.
+	rigtest.Sh(t, owner.Name, "busybox arping -U -c 1 -I eth0 "+rigtest.ControlPlaneVIP+" || true")
+	time.Sleep(5 * time.Second)
+	for range 15 {
+		rigtest.Sh(t, network.Client, "ip neigh flush dev eth0; busybox ping -c 1 -W 2 "+rigtest.ControlPlaneVIP)
+		time.Sleep(time.Second)
 	}
 }
 

@@ -25,8 +25,11 @@ func TestStatistics(t *testing.T) {
 
 func measured(system plan.System, variant string, number int, outage int64) row {
 	return row{
-		round:  round{System: system, Variant: variant, Event: plan.NodeCrash, Round: number},
-		Result: plan.Result{Requests: 600, CountedMs: 12000, Failed: int(outage / 20), OutageMs: outage, FailingMs: outage, OpenConnections: 20, Survived: number, Moves: 1},
+		round: round{System: system, Variant: variant, Event: plan.NodeCrash, Round: number},
+		Result: plan.Result{
+			Requests: 600, CountedMs: 12000, Failed: int(outage / 20), OutageMs: outage, FailingMs: outage,
+			OpenConnections: 20, Survived: number, Moves: 1, CPUPercent: 7,
+		},
 		Origin: harness.Origin{At: "2026-01-02T03:04:05Z", Commit: "abc", Machine: "a machine"},
 	}
 }
@@ -41,11 +44,11 @@ func TestReportShowsMediansAndFailedRounds(t *testing.T) {
 	}
 	want := `Measured on 2026-01-02 at commit abc. Hardware: a machine.
 
-| event | system | rounds | outage, ms | failing, ms | failed requests | surviving connections | moves |
-|---|---|---|---|---|---|---|---|
-| node-crash | keepalived-classic | 3, and 1 that could not be measured | 3000 (2800 to 3300) | 3000 (2800 to 3300) | 150 (140 to 165) of 600 | 2 (1 to 3) of 20 | 1 |
-| node-crash | ours, wrr | 1 | 400 | 400 | 20 of 600 | 1 of 20 | 1 |
-| node-crash | ours, mh | 1 | 500 | 500 | 25 of 600 | 1 of 20 | 1 |
+| event | system | rounds | outage, ms | failing, ms | failed requests | surviving connections | moves | CPU, % |
+|---|---|---|---|---|---|---|---|---|
+| node-crash | keepalived-classic | 3, and 1 that could not be measured | 3000 (2800 to 3300) | 3000 (2800 to 3300) | 150 (140 to 165) of 600 | 2 (1 to 3) of 20 | 1 | 7 |
+| node-crash | ours, wrr | 1 | 400 | 400 | 20 of 600 | 1 of 20 | 1 | 7 |
+| node-crash | ours, mh | 1 | 500 | 500 | 25 of 600 | 1 of 20 | 1 | 7 |
 
 Not measured: keepalived-classic, node-crash, round 4: it broke
 `

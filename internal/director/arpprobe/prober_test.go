@@ -84,8 +84,10 @@ func newFixture() *fixture {
 			{Node: "lb-9", Address: netip.MustParseAddr("10.0.0.9")},
 		},
 		Gossip: gossip.View{Members: []gossip.Member{
-			{Node: "lb-2", Liveness: statetest.Dead}, {Node: "lb-3", Liveness: statetest.Alive},
-			{Node: "lb-4", Liveness: statetest.Left}, {Node: "lb-5", Liveness: statetest.Dead},
+			{Node: "lb-2", Liveness: statetest.Dead},
+			{Node: "lb-3", Liveness: statetest.Alive},
+			{Node: "lb-4", Liveness: statetest.Left},
+			{Node: "lb-5", Liveness: statetest.Dead},
 		}},
 	})
 	env.Update(func(v *state.View) { v.Host.Facts.Gateways = []netip.Addr{netip.MustParseAddr("10.0.0.1"), gateway} })

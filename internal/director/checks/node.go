@@ -36,10 +36,10 @@ func (c nodeCheck) Check(_ context.Context, target health.Target) (health.Feedba
 		return health.Feedback{}, errNoLink
 	}
 	presence := link.Network.Presence(target.Addr)
-	switch {
-	case presence == neighbor.Unknown:
+	switch presence {
+	case neighbor.Unknown:
 		return health.Feedback{}, fmt.Errorf("%w: it has not answered yet", health.ErrInconclusive)
-	case presence == neighbor.Absent:
+	case neighbor.Absent:
 		c.nodes.lost(target)
 		if target.Port != 0 {
 			return health.Feedback{}, health.UnconfirmedError(noAnswer) // A host may have a static neighbor entry.

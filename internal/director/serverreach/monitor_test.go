@@ -107,8 +107,13 @@ func TestFlappingServerAndHoldDown(t *testing.T) {
 			heldDown  bool
 		}{
 			// This director is first to notice each failure, and last to notice each return.
-			{absent, alive, 3, false}, {absent, absent, 1, false}, {absent, alive, 3, false}, {alive, alive, 1, false},
-			{absent, alive, 5, true}, {alive, alive, 59, true}, {alive, alive, 2, false},
+			{absent, alive, 3, false},
+			{absent, absent, 1, false},
+			{absent, alive, 3, false},
+			{alive, alive, 1, false},
+			{absent, alive, 5, true},
+			{alive, alive, 59, true},
+			{alive, alive, 2, false},
 		} {
 			pair[0].hosts[0] = step.own
 			pair[1].hosts[0] = step.peer
