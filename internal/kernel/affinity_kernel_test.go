@@ -65,6 +65,7 @@ func (n *affinityNode) scale(timeout time.Duration, numbers ...int) map[string]s
 	if err := n.hop.Set(n.t.Context(), hop); err != nil {
 		n.t.Fatal(err)
 	}
+	awaitCleanup(n.hop)
 	answers := map[string]string{}
 	for source, vip := range n.vips {
 		answer, err := n.client.Request("tcp", source, vip)
@@ -122,6 +123,7 @@ func TestANodeForwards1024PortsWithAffinity(t *testing.T) {
 	if err := n.hop.Set(t.Context(), hop); err != nil {
 		t.Fatal(err)
 	}
+	awaitCleanup(n.hop)
 	for _, port := range []string{":50000", ":51023"} {
 		if _, err := n.client.Request("tcp", "", vip4+port); err != nil {
 			t.Error(err)

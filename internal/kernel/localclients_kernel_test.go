@@ -62,6 +62,7 @@ func (c *cluster) change(node int, pods map[string]int, change func(netstate.Ser
 	if err := c.hops[node].Set(c.t.Context(), hop); err != nil {
 		c.t.Fatal(err)
 	}
+	awaitCleanup(c.hops[node])
 }
 
 // wantPodOfNode fails unless a client is answered in both families by pods of one node.

@@ -82,6 +82,7 @@ func (r *rangeNode) set(backends netstate.Backends, ports ...netstate.PortRange)
 		Delivered: map[netstate.ServiceKey]netstate.Present{key: {}}, Services: map[netstate.ServiceKey]netstate.Backends{key: backends},
 		Ports: netstate.ServicePorts{key: ports},
 	}))
+	awaitCleanup(r.hop)
 }
 
 func (r *rangeNode) want(pod, network string, ports ...uint16) {
@@ -230,6 +231,7 @@ func TestNodeRangesThroughTunnel(t *testing.T) {
 		node.must(open.EchoMany(100_000))
 		hop.Services = map[netstate.ServiceKey]netstate.Backends{key: {Pods: hop.Services[key].Pods, Failed: []netip.Addr{addr}}}
 		node.must(r.hop.Set(t.Context(), hop))
+		awaitCleanup(r.hop)
 		if _, err := open.Try("hello"); !errors.Is(err, syscall.ECONNRESET) {
 			t.Errorf("%s: the connection to the failed pod got %v, want a reset", vip, err)
 		}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/vishvananda/netlink"
 
@@ -121,6 +122,13 @@ func (c *cluster) deliver(node int, pods map[string]int) {
 	c.t.Helper()
 	if err := c.hops[node].Set(c.t.Context(), lastHop(node, pods)); err != nil {
 		c.t.Fatal(err)
+	}
+	awaitCleanup(c.hops[node])
+}
+
+func awaitCleanup(hop *lasthop.LastHop) {
+	for hop.Cleaning() {
+		time.Sleep(time.Millisecond)
 	}
 }
 
@@ -304,6 +312,7 @@ func TestConnectionsToAFailedPodAreReset(t *testing.T) {
 		if err := c.hops[i].Set(t.Context(), hop); err != nil {
 			t.Fatal(err)
 		}
+		awaitCleanup(c.hops[i])
 	}
 	live := 0
 	for _, conn := range open {
@@ -385,6 +394,7 @@ func TestAUDPClientLeavesADeletedPod(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
+		awaitCleanup(hop)
 	}
 	for i, name := range []string{"old", "new"} {
 		ip4, ip6 := podAddresses(2, i+5)

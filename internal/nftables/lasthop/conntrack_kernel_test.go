@@ -90,6 +90,12 @@ func TestDeletingFlowsStreamsConntrackTable(t *testing.T) {
 		if err := hop.Set(t.Context(), with(other)); err != nil {
 			t.Error(err)
 		}
+		if !hop.Cleaning() {
+			t.Error("Set waited for the cleanup")
+		}
+		for hop.Cleaning() {
+			time.Sleep(time.Millisecond)
+		}
 	})
 	t.Logf("the live heap grew by %d kB", growth>>10)
 	// The whole table is 1.5 MB in netlink format.

@@ -35,8 +35,9 @@ type LastHop struct {
 	noReset bool
 	// missing are the modules that the kernel lacked when the table was last written from scratch.
 	missing nft.Modules
-	// needsFlowCleanup is set while conntrack may have stale flows.
+	// needsFlowCleanup is set while conntrack may have stale flows that the cleaner was not told of.
 	needsFlowCleanup bool
+	cleaner          cleaner
 	// usedPods are the pods to which this process has ever forwarded connections.
 	usedPods map[netip.Addr]bool
 }
@@ -44,7 +45,7 @@ type LastHop struct {
 // Set applies the desired state, atomically for each service. It replaces the table of an earlier
 // process, recreates a deleted table, and removes the table if the state is empty. Open connections
 // stay on their pods, except that those to failed pods end and UDP flows move away from removed
-// pods.
+// pods. That happens in the background, and the next call reports a failure.
 func (h *LastHop) Set(ctx context.Context, want netstate.LastHop) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -61,20 +62,18 @@ func (h *LastHop) Set(ctx context.Context, want netstate.LastHop) error {
 	stale := staleFlowsOf(want)
 	h.needsFlowCleanup = h.needsFlowCleanup || stale.grewSince(h.written, h.usedPods)
 	h.recordUsedPods(want)
+	// A running cleanup must know a new pod before its first flow.
+	ranges := indexRanges(want.Ports)
+	h.cleaner.isStale.Store(new(func(f flow) bool { return stale.matches(ranges.normalize(f)) }))
 	if err := h.replace(want); err != nil {
 		return err
 	}
 	if err := h.offerIPv6ToNode(want); err != nil {
 		return fmt.Errorf("writing the rules for the node's own ports: %w", err)
 	}
-	if h.needsFlowCleanup {
-		ranges := indexRanges(want.Ports)
-		if err := deleteFlows(h.NetNS, func(f flow) bool { return stale.matches(ranges.normalize(f)) }); err != nil {
-			return fmt.Errorf("deleting stale conntrack entries: %w", err)
-		}
-		h.needsFlowCleanup = false
-	}
-	return nil
+	err = h.cleaner.update(h.NetNS, h.needsFlowCleanup)
+	h.needsFlowCleanup = false
+	return err
 }
 
 func (h *LastHop) recordUsedPods(want netstate.LastHop) {

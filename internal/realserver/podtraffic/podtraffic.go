@@ -21,9 +21,8 @@ import (
 const (
 	// maxCounted bounds the kernel's memory for counters, which are allocated per CPU.
 	maxCounted = 4096
-	// reuseFactor limits the reading of conntrack to about 2% of the time: a result is reused for
-	// this multiple of the time that it took.
-	reuseFactor = 50
+	// MaxBytesPerCPU is that bound: three counters of 16 bytes each.
+	MaxBytesPerCPU = maxCounted * 3 * 16
 	// repairInterval is how often unchanged counters are compared with the kernel's, at most. The
 	// agent reconciles at least once a minute.
 	repairInterval = 30 * time.Second
@@ -46,9 +45,7 @@ type Meter struct {
 	endpoints        atomic.Pointer[map[netstate.DestinationKey]nodeplan.Endpoint]
 	changed, rebuild wakeup.Signal
 
-	mu          sync.Mutex
-	connections map[netstate.DestinationKey]netstate.Connections
-	validUntil  time.Time
+	census census
 }
 
 // New returns a Meter without pods. It leaves the kernel's counters alone until Update is called.
@@ -131,7 +128,7 @@ func (m *Meter) Ports(vip netip.Addr) (ports []live.Port) {
 }
 
 // Measure implements export.Source.
-func (m *Meter) Measure(_ context.Context, ports []live.Port) error {
+func (m *Meter) Measure(ctx context.Context, ports []live.Port) error {
 	if len(ports) == 0 {
 		return nil
 	}
@@ -139,7 +136,9 @@ func (m *Meter) Measure(_ context.Context, ports []live.Port) error {
 	if err != nil {
 		return err
 	}
-	connections, err := m.readConnections()
+	connections, err := m.census.read(ctx, func() (connectionCounts, error) {
+		return m.kernel.Connections(rangesOf(*m.endpoints.Load()))
+	})
 	if err != nil {
 		return err
 	}
@@ -153,19 +152,6 @@ func (m *Meter) Measure(_ context.Context, ports []live.Port) error {
 		}
 	}
 	return nil
-}
-
-func (m *Meter) readConnections() (map[netstate.DestinationKey]netstate.Connections, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if start := time.Now(); !start.Before(m.validUntil) {
-		connections, err := m.kernel.Connections(rangesOf(*m.endpoints.Load()))
-		if err != nil {
-			return nil, err
-		}
-		m.connections, m.validUntil = connections, start.Add(reuseFactor*time.Since(start))
-	}
-	return m.connections, nil
 }
 
 // Probe implements export.Source. It connects to the pods' own addresses.
