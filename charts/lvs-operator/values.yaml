@@ -136,8 +136,10 @@ realServer:
 
 flowCache:
   # Forward the packets of open flows with eBPF, past IPVS and netfilter. The agents run the cache, so
-  # director nodes need one too. It changes conntrack settings: see docs/guides/flow-cache.md.
+  # director nodes need one too. See docs/guides/flow-cache.md.
   enabled: false
+  # The flows that each node caches. Each takes 232 bytes of the agent's memory limit.
+  maxFlows: 65536
 
 # See docs/guides/monitoring.md.
 monitoring:

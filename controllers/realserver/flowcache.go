@@ -25,11 +25,15 @@ type FlowCache interface {
 func desiredFlowCache(in *inputs, applied nodeplan.Plan) flowcache.Desired {
 	desired := flowcache.Desired{Services: map[flowcache.Service]bool{}, Pods: map[netip.Addr]bool{}, Addresses: in.addresses}
 	for endpoint := range applied.Endpoints {
-		desired.Pods[endpoint.Addr] = false
+		if endpoint.Service.Protocol == netstate.UDP {
+			desired.Pods[endpoint.Addr] = false
+		}
 	}
 	for _, backends := range applied.Services {
 		for _, pod := range backends.Pods {
-			desired.Pods[pod.Addr] = true
+			if _, hasUDP := desired.Pods[pod.Addr]; hasUDP {
+				desired.Pods[pod.Addr] = true
+			}
 		}
 	}
 	pool := ""
@@ -39,14 +43,16 @@ func desiredFlowCache(in *inputs, applied nodeplan.Plan) flowcache.Desired {
 	for i := range in.servers {
 		vs := &in.servers[i]
 		_, forwarded := applied.VirtualServers[client.ObjectKeyFromObject(vs)]
-		if forwarded || vs.Spec.DirectorPoolName == pool && meta.IsStatusConditionTrue(vs.Status.Conditions, v1alpha1.ConditionAccepted) {
-			addCacheable(desired.Services, vs)
+		directed := vs.Spec.DirectorPoolName == pool && meta.IsStatusConditionTrue(vs.Status.Conditions, v1alpha1.ConditionAccepted)
+		if forwarded || directed {
+			addCacheable(desired.Services, vs, directed)
 		}
 	}
 	return desired
 }
 
-func addCacheable(services map[flowcache.Service]bool, vs *v1alpha1.VirtualServer) {
+// addCacheable allows TCP only on a director, because conntrack follows the connections of the last hop.
+func addCacheable(services map[flowcache.Service]bool, vs *v1alpha1.VirtualServer, directed bool) {
 	method := vs.Spec.ForwardingMethod
 	if method == v1alpha1.ForwardingMethodClusterProxy || method == v1alpha1.ForwardingMethodTUN {
 		return
@@ -57,7 +63,7 @@ func addCacheable(services map[flowcache.Service]bool, vs *v1alpha1.VirtualServe
 			if protocol, supported := protocols[p.Protocol]; supported {
 				ports := netstate.PortRange{Protocol: protocol, First: uint16(p.Port), Last: uint16(max(p.Port, p.EndPort))}
 				service := flowcache.Service{VIP: vip, Ports: ports, NAT: method == v1alpha1.ForwardingMethodNAT}
-				services[service] = vs.Spec.FlowCache != v1alpha1.FlowCacheDisabled
+				services[service] = vs.Spec.FlowCache != v1alpha1.FlowCacheDisabled && (directed || protocol == netstate.UDP)
 			}
 		}
 	}

@@ -29,10 +29,33 @@ func (s Service) Target() live.Target {
 type Desired struct {
 	// Services are all that the node forwards. The value is true for those whose flows may be cached.
 	Services map[Service]bool
-	// Pods maps each address of a pod behind the node to whether it gets new connections.
+	// Pods maps each address of a pod with a UDP port behind the node to whether it gets new connections.
 	Pods map[netip.Addr]bool
 	// Addresses are the node's own.
 	Addresses []netip.Prefix
+}
+
+// Caches reports whether any service with the protocol may be cached.
+func (d Desired) Caches(protocol netstate.Protocol) bool {
+	for service, cached := range d.Services {
+		if cached && service.Ports.Protocol == protocol {
+			return true
+		}
+	}
+	return false
+}
+
+// The default and the range for the number of flows that a cache holds.
+const (
+	DefaultFlows = 1 << 16
+	MinFlows     = 1 << 10
+	MaxFlows     = 1 << 24
+)
+
+// Memory estimates the bytes that the kernel charges to the process for a cache. cpus is the number of possible CPUs.
+func Memory(flows uint32, cpus int) int64 {
+	const fixed, perFlow, perCPU = 2 << 20, 232, 64 << 10
+	return fixed + perFlow*int64(flows) + perCPU*int64(cpus)
 }
 
 // Status is the observed state of a node's cache. The zero value means that none is needed.

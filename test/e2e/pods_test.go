@@ -271,6 +271,7 @@ func (s *suite) nodeState(t *testing.T, node string) string {
 	t.Helper()
 	return s.run(t, node, "sh", "-c", "ip -o address show | grep -v veth | awk '{print $2, $4}'; ipvsadm -Sn; nft list tables | grep lvs; "+
 		"ip -br link show | grep -o '^veth-lvs[01]'; (ip route; ip -6 route) | grep -E '(^| )240[.]|^100:'; "+
+		"tc qdisc | grep clsact; grep . /proc/sys/net/netfilter/nf_conntrack_tcp_be_liberal; "+
 		"ls /run/lvs-operator/agent/pods 2>/dev/null; cd /proc/sys/net/ipv4/conf; "+
 		"for i in all default lo eth0; do grep -H . $i/arp_ignore $i/arp_announce $i/rp_filter $i/accept_local; done; "+
 		"grep -H . ../vs/* | grep -v lblc; ipvsadm -L --timeout; ipvsadm -L --daemon; true")

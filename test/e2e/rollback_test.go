@@ -47,7 +47,7 @@ func TestRollback(t *testing.T) {
 
 	s.wantNoFailure(t, "upgrade", addresses, func() {
 		s.applyCRDs(t, next.Root)
-		noError(t, next.Install(t.Context(), values...))
+		noError(t, next.Install(t.Context(), withCache(values)...))
 		s.awaitImage(t, func(image string) bool { return image != earlier })
 	})
 	wantOpen()
@@ -113,6 +113,7 @@ func (s *suite) wantNoFailure(t *testing.T, name string, addresses []string, eve
 		})
 	}
 	event()
+	s.awaitFlowCache(t)
 	s.awaitPair(t)
 	noError(t, deploy.AwaitConnectionSync(t.Context(), s.api))
 	for address, stop := range stops {

@@ -181,6 +181,7 @@ func worksWithFlannel(t *testing.T, s *suite) {
 				t.Fatal(err)
 			}
 			sharesEvenly(t, s)
+			s.awaitFlowCache(t)
 			s.requestFromNodes(t, "with "+string(backend))
 		})
 	}

@@ -59,6 +59,8 @@ var (
 	// packets traverse the node's iptables rules, which is slow on an emulated CPU.
 	podNetwork = flag.String("pods", string(cluster.PodsMacvlan), "pod network of the worker: macvlan, bridge or routed")
 	// A node can move behind the router only if that does not change its InternalIP.
+	flowCache = flag.Bool("flow-cache", false, "install the chart with the flow cache")
+
 	separateManagement = flag.Bool("separate-management", false, "give the nodes of TestE2E their InternalIP on the management network")
 )
 
@@ -187,7 +189,7 @@ func newSuite(t *testing.T, nodes cluster.Config, values ...string) *suite {
 	if nodes.Plugin == nil { // A real plugin changes the nodes too.
 		s.initialState = s.nodeStates(t)
 	}
-	if err := s.deployment.Install(ctx, values...); err != nil {
+	if err := s.deployment.Install(ctx, withCache(values)...); err != nil {
 		s.dumpState(t)
 		t.Fatal(err)
 	}

@@ -32,10 +32,12 @@ type cacheSite struct {
 	streams        []stream
 }
 
-func newCacheSite(t *testing.T) *cacheSite {
+func newCacheSite(t *testing.T, uplink network.Uplink) *cacheSite {
 	t.Helper()
-	s := &cacheSite{pool: newNATPair(t)}
-	s.worker = s.AddNode(t, network.Worker(1), nil)
+	s := &cacheSite{pool: newNATPair(t, uplink, uplink)}
+	worker := network.Worker(1)
+	worker.Uplink = uplink
+	s.worker = s.AddNode(t, worker, nil)
 	s.nodes = append([]*rigtest.Node{s.worker}, s.Directors...)
 	s.AwaitCandidates(t)
 	s.active, _ = s.roles(t)
@@ -149,8 +151,22 @@ func (s *cacheSite) udpCounters(t *testing.T) (totals, cached map[string]float64
 	return totals, cached
 }
 
-func TestFlowCache(t *testing.T) {
-	s := newCacheSite(t)
+func TestFlowCache(t *testing.T) { testFlowCache(t, "") }
+
+func TestFlowCacheOnBond(t *testing.T) {
+	rigtest.Long(t)
+	testFlowCache(t, network.Bond)
+}
+
+func TestFlowCacheOnVLAN(t *testing.T) {
+	rigtest.Long(t)
+	testFlowCache(t, network.VLAN)
+}
+
+func testFlowCache(t *testing.T, uplink network.Uplink) {
+	s := newCacheSite(t, uplink)
+	wantEntries := s.endConnections(t, controlPorts, len(endings))
+	settings := s.conntrackSettings(t)
 	want := s.send(t)
 	counted, _ := s.udpCounters(t)
 	s.restartAgents(t, true)
@@ -168,6 +184,14 @@ func TestFlowCache(t *testing.T) {
 	if len(cached) != 2*len(s.paths) || slices.Min(slices.Collect(maps.Values(cached))) < seededDatagrams/3 {
 		t.Errorf("want hits for each port and each server, got %v", cached)
 	}
+
+	if diff := cmp.Diff(wantEntries, s.endConnections(t, cachedPorts, len(endings))); diff != "" {
+		t.Errorf("entries of ended connections (-without +with the cache):\n%s", diff)
+	}
+	if diff := cmp.Diff(settings, s.conntrackSettings(t)); diff != "" {
+		t.Errorf("sysctls (-without +with the cache):\n%s", diff)
+	}
+	s.wantTCPHits(t)
 
 	t.Log("opting out, and narrowing the source ranges")
 	s.Patch(t, s.VirtualServer(t, s.paths[2].name), `{"spec":{"flowCache":"Disabled"}}`)

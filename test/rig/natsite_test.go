@@ -28,7 +28,7 @@ const back1, back2 = "back1", "back2"
 
 // newNATPair starts two directors between the LAN and the back network. Each network has a gateway,
 // and the servers on the back network answer on port 8080.
-func newNATPair(t *testing.T) pool {
+func newNATPair(t *testing.T, uplinks ...network.Uplink) pool {
 	t.Helper()
 	p := pool{rigtest.New(t, func(spec *v1alpha1.DirectorPoolSpec) {
 		spec.Gateways = []v1alpha1.Gateway{{Address: "10.70.0.1"}, {Address: "fd00:70::1"}, {Address: "192.168.11.250"}, {Address: "fd00:11::250"}}
@@ -37,6 +37,9 @@ func newNATPair(t *testing.T) pool {
 	for n, name := range []string{back1, back2} {
 		host := network.Director(n + 1)
 		host.Back, host.Sysctls = network.BackAddresses(21+n), []string{"net.ipv6.conf.all.forwarding=1"}
+		if len(uplinks) > 0 {
+			host.Uplink = uplinks[n]
+		}
 		node := p.AddNode(t, host, map[string]string{objects.DirectorLabel: "true"})
 		p.Directors = append(p.Directors, node)
 		node.Director.Start(t)

@@ -79,6 +79,9 @@ spec:
         - --log-level={{ .logLevel }}
         {{- if ($.Values.flowCache).enabled }}
         - --flow-cache
+        {{- with $.Values.flowCache.maxFlows }}
+        - --flow-cache-max-flows={{ int . }}
+        {{- end }}
         {{- end }}
         {{- with .criSocket }}
         - --cri-socket={{ . }}

@@ -114,8 +114,9 @@ func run(ctx context.Context, o options, stderr io.Writer) error {
 		TracksReplies: func(pod netip.Addr) bool { return route.TracksReplies(o.sysctls, pod) },
 	}
 	c.ejector = newPodEjector(hop.Handshakes(), checks, changed, log)
-	defer c.cleanUp(hop.Remove, podCounters.Remove, tunnels.Restore, replies.Restore)
-	return c.runAll(ctx, node, addresses.Run, agent.Run, c.run, c.ejector.Run, node.run, c.newFlowCache().Run)
+	cache := c.newFlowCache(reserveKernelMemory(o))
+	defer c.cleanUp(cache.Remove, hop.Remove, podCounters.Remove, tunnels.Restore, replies.Restore)
+	return c.runAll(ctx, node, addresses.Run, agent.Run, c.run, c.ejector.Run, node.run, cache.Run)
 }
 
 func connect(ctx context.Context, o options, log *slog.Logger) (ctrlmanager.API, error) {
@@ -138,11 +139,11 @@ func newChecks(api ctrlmanager.API, changed wakeup.Signal) *health.Scheduler {
 	return health.NewScheduler(health.Options{Checkers: checkers, OnChange: func(string) { changed.Notify() }})
 }
 
-func (c *cluster) newFlowCache() *reconciler.Reconciler {
+func (c *cluster) newFlowCache(refusal error) *reconciler.Reconciler {
 	o := c.options
 	log := slog.New(logging.WithoutRepeats(c.log.Handler()))
 	cache := reconciler.New(reconciler.Config{
-		Enabled: o.flowCache, StateDir: o.stateDir, Sysctls: o.sysctls, Changed: c.changed.Notify, Log: log,
+		Enabled: o.flowCache, StateDir: o.stateDir, MaxFlows: o.maxFlows, Refusal: refusal, Changed: c.changed.Notify, Log: log,
 	})
 	if o.flowCache {
 		c.flowCache = cache

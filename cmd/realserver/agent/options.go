@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/lvs-operator/lvs-operator/internal/flowcache"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/live/export"
 	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
@@ -33,6 +34,7 @@ type options struct {
 	metrics, health   string
 	sysctls, stateDir string
 	flowCache         bool
+	maxFlows          uint32
 	maxSeries         uint32
 	logLevel          slog.Level
 	// apiServer is the value of KUBERNETES_SERVICE_HOST.
@@ -62,6 +64,7 @@ func parse(args []string, getenv func(string) string) (options, error) {
 	f.StringVar(&o.sysctls, "proc-sys-net", netns.DefaultSysctls, "mount point of the node's /proc/sys/net")
 	f.StringVar(&o.stateDir, "state-dir", defaultStateDir, "directory that records the original settings; it must survive a restart of the process and be cleared by a reboot")
 	f.BoolVar(&o.flowCache, "flow-cache", false, "forward the packets of open flows with eBPF, also for this node's director; needs Linux 5.11")
+	f.Uint32Var(&o.maxFlows, "flow-cache-max-flows", flowcache.DefaultFlows, "number of flows that the cache holds; each takes 232 bytes")
 	f.StringVar(&level, "log-level", level, "debug, info, warn or error")
 	o.flags = f
 	if err := f.Parse(args); err != nil {
@@ -83,6 +86,9 @@ func parse(args []string, getenv func(string) string) (options, error) {
 func (o *options) validate() error {
 	if errs := validation.IsDNS1123Subdomain(o.node); len(errs) > 0 {
 		return fmt.Errorf("--node-name %q is not a valid node name: %s", o.node, strings.Join(errs, "; "))
+	}
+	if o.maxFlows < flowcache.MinFlows || o.maxFlows > flowcache.MaxFlows {
+		return fmt.Errorf("--flow-cache-max-flows %d must be between %d and %d", o.maxFlows, flowcache.MinFlows, flowcache.MaxFlows)
 	}
 	for _, path := range []struct{ flag, value string }{
 		{"proc-sys-net", o.sysctls}, {"state-dir", o.stateDir}, {"cri-socket", o.criSocket}, {"netns-dir", o.netns},

@@ -16,6 +16,8 @@ import (
 
 const filterSize = 1 << 16
 
+var filterBits = map[netstate.Protocol]byte{netstate.TCP: 1, netstate.UDP: 2}
+
 func filterIndex(addr netip.Addr) uint16 {
 	raw := addr.As16()
 	return binary.NativeEndian.Uint16(raw[12:]) ^ binary.NativeEndian.Uint16(raw[14:])

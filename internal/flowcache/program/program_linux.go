@@ -25,6 +25,7 @@ type objects struct {
 	Ingress    *ebpf.Program  `ebpf:"lvs_ingress"`
 	BridgePort *ebpf.Program  `ebpf:"lvs_bridge_port"`
 	Egress     *ebpf.Program  `ebpf:"lvs_egress"`
+	OwnPods    *ebpf.Program  `ebpf:"lvs_own_pods"`
 	Lookup4    *ebpf.Program  `ebpf:"lvs_lookup4"`
 	Lookup6    *ebpf.Program  `ebpf:"lvs_lookup6"`
 	Lookups    *ebpf.Map      `ebpf:"lookups"`
@@ -45,9 +46,16 @@ type Cache struct {
 }
 
 // Load loads the programs, which need Linux 5.11 and SYS_ADMIN. They do nothing until they are attached.
-func Load() (*Cache, error) {
+func Load(flows uint32) (*Cache, error) {
 	spec, err := ebpf.LoadCollectionSpecFromReader(bytes.NewReader(object))
 	if err != nil {
+		return nil, err
+	}
+	// With more candidates, flows would evict each other before their first hit.
+	candidates := flows / 2
+	spec.Maps["flows"].MaxEntries = flows
+	spec.Maps["candidates"].MaxEntries = candidates
+	if err := spec.Variables["candidate_count"].Set(candidates); err != nil {
 		return nil, err
 	}
 	c := &Cache{services: map[serviceKey]port{}}
@@ -65,14 +73,15 @@ func Load() (*Cache, error) {
 // Close disables the cache, even where it is still attached. The end of the process has the same effect.
 func (c *Cache) Close() {
 	o := &c.objects
-	for _, object := range []io.Closer{o.Lookups, o.Ingress, o.BridgePort, o.Egress, o.Lookup4, o.Lookup6, o.Services, o.Totals} {
+	for _, object := range []io.Closer{o.Lookups, o.Ingress, o.BridgePort, o.Egress, o.OwnPods, o.Lookup4, o.Lookup6, o.Services, o.Totals} {
 		_ = object.Close()
 	}
 }
 
 // Programs returns the programs to attach.
 func (c *Cache) Programs() tcfilter.Programs {
-	return tcfilter.Programs{Ingress: c.objects.Ingress, BridgePort: c.objects.BridgePort, Egress: c.objects.Egress}
+	o := &c.objects
+	return tcfilter.Programs{Ingress: o.Ingress, BridgePort: o.BridgePort, Egress: o.Egress, OwnPods: o.OwnPods}
 }
 
 // Invalidate makes the next packet of every flow a miss.
@@ -92,7 +101,7 @@ func (c *Cache) SetServices(services map[flowcache.Service]bool) (err error) {
 		if !cached {
 			continue
 		}
-		filter[filterIndex(service.VIP)] = 1
+		filter[filterIndex(service.VIP)] |= filterBits[service.Ports.Protocol]
 		for _, key := range keysOf(service) {
 			desired[key] = portOf(service.Ports.First)
 		}

@@ -20,6 +20,11 @@ import (
 // computeChecksums turns a device's offload off, so that the next host verifies each checksum.
 func (s *site) computeChecksums(host *netlab.NS, device string) {
 	s.t.Helper()
+	s.ethtool(host, device, unix.ETHTOOL_STXCSUM, 0)
+}
+
+func (s *site) ethtool(host *netlab.NS, device string, command, value uint32) {
+	s.t.Helper()
 	s.must(host.Do(func() error {
 		fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM, 0)
 		if err != nil {
@@ -29,7 +34,7 @@ func (s *site) computeChecksums(host *netlab.NS, device string) {
 			name  [unix.IFNAMSIZ]byte
 			value *[2]uint32
 			_     [16]byte
-		}{value: &[2]uint32{unix.ETHTOOL_STXCSUM, 0}}
+		}{value: &[2]uint32{command, value}}
 		copy(request.name[:], device)
 		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.SIOCETHTOOL, uintptr(unsafe.Pointer(&request))); errno != 0 {
 			err = errno

@@ -22,6 +22,10 @@ const maxNextHops = 256
 type counters struct {
 	file   string
 	report hits.Report
+	// nat has the Service.NAT of each existing service.
+	nat map[live.Target]bool
+	// loopMAC is the address of netstate.OwnPodsEnd, if the node has it.
+	loopMAC string
 }
 
 func (c *counters) restore() error {
@@ -31,7 +35,24 @@ func (c *counters) restore() error {
 	return nil
 }
 
-func (c *counters) reset() error {
+// setServices drops the hits of all other services.
+func (c *counters) setServices(services map[flowcache.Service]bool) error {
+	c.nat = map[live.Target]bool{}
+	for service := range services {
+		c.nat[service.Target()] = service.NAT
+	}
+	count := len(c.report.Entries)
+	c.report.Entries = slices.DeleteFunc(c.report.Entries, func(e hits.Entry) bool {
+		_, exists := c.nat[e.Target]
+		return !exists
+	})
+	if count == len(c.report.Entries) {
+		return nil
+	}
+	return hits.Write(c.file, c.report)
+}
+
+func (c *counters) remove() error {
 	c.report = hits.Report{}
 	return errors.Join(os.RemoveAll(c.file), os.RemoveAll(filepath.Join(filepath.Dir(c.file), hits.BaselinesName)))
 }
@@ -44,40 +65,29 @@ func (c *counters) setDevices(devices []int) error {
 	return hits.Write(c.file, c.report)
 }
 
-// add records new hits, and drops those of services that no longer exist.
-func (c *counters) add(ctx context.Context, added map[hits.Path]live.Volume, desired flowcache.Desired) error {
-	if len(added)+len(c.report.Entries) == 0 {
-		return nil
-	}
-	nat := map[live.Target]bool{}
-	for service := range desired.Services {
-		nat[service.Target()] = service.NAT
-	}
+// add records new hits. Its cost does not depend on the number of services. addresses are the node's own.
+func (c *counters) add(ctx context.Context, added map[hits.Path]live.Volume, addresses []netip.Prefix) error {
 	byPath := map[hits.Path]live.Volume{}
 	for path, volume := range added {
-		path.Scheduled = path.Scheduled || nat[path.Target]
-		byPath[path] = byPath[path].Plus(volume)
+		if nat, exists := c.nat[path.Target]; exists {
+			path.Scheduled = path.Scheduled || nat
+			byPath[path] = byPath[path].Plus(volume)
+		}
 	}
-	changed := c.report.Add(byPath, time.Now())
-	count := len(c.report.Entries)
-	c.report.Entries = slices.DeleteFunc(c.report.Entries, func(e hits.Entry) bool {
-		_, exists := nat[e.Target]
-		return !exists
-	})
-	if !changed && count == len(c.report.Entries) {
+	if !c.report.Add(byPath, time.Now()) {
 		return nil
 	}
 	owners, err := neighbors(ctx)
 	var own []netip.Addr
-	for _, prefix := range desired.Addresses {
+	for _, prefix := range addresses {
 		own = append(own, prefix.Addr())
 	}
 	for i := range c.report.Entries {
 		switch e := &c.report.Entries[i]; {
+		case e.MAC == c.loopMAC && e.MAC != "", e.Scheduled && e.Server.IsValid() && !c.nat[e.Target]:
+			e.NextHops = own
 		case e.MAC != "":
 			e.NextHops = union(e.NextHops, owners[e.MAC])
-		case e.Scheduled && e.Server.IsValid() && !nat[e.Target]:
-			e.NextHops = own
 		}
 	}
 	return errors.Join(err, hits.Write(c.file, c.report))

@@ -30,6 +30,8 @@ func (t topology) selects(device netlink.Link) bool {
 	switch {
 	case attrs.EncapType != "ether" || attrs.Name == netstate.OwnPodsEnd:
 		return false
+	case attrs.Name == netstate.OwnPodsLink:
+		return true
 	case master != nil:
 		return master.Type() == "bridge" && t.selects(master) && (t.pods[attrs.Index] || isUplink(device))
 	default:
@@ -42,13 +44,14 @@ func isUplink(device netlink.Link) bool {
 	return slices.Contains([]string{"device", "bond", "team", "vlan", "macvlan", "bridge"}, device.Type())
 }
 
-func (t topology) indexOf(name string) int {
-	for index, device := range t.devices {
-		if device.Attrs().Name == name {
-			return index
+// loop returns the attributes of netstate.OwnPodsEnd, which are zero if the node has none.
+func (t topology) loop() *netlink.LinkAttrs {
+	for _, device := range t.devices {
+		if device.Attrs().Name == netstate.OwnPodsEnd {
+			return device.Attrs()
 		}
 	}
-	return 0
+	return &netlink.LinkAttrs{}
 }
 
 func observe(ctx context.Context, pods map[netip.Addr]bool) (topology, error) {

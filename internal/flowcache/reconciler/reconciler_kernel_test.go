@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,35 +40,36 @@ func TestConnectionSurvivesTheLifeCycle(t *testing.T) {
 		s.want = flowcache.Desired{}
 		s.sync("")
 		s.must(conn.EchoMany(1 << 20))
-		qdiscs, err := s.node.Links().QdiscList(nil)
-		s.must(err)
-		if slices.ContainsFunc(qdiscs, func(q netlink.Qdisc) bool { return q.Type() == "clsact" }) {
-			t.Errorf("qdiscs remain: %v", qdiscs)
+		if !s.hasQdisc() {
+			t.Error("the last service took the qdisc with it, which drops queued packets")
+		}
+		s.must(s.node.Do(func() error { return s.Remove(t.Context()) }))
+		if s.hasQdisc() {
+			t.Error("a qdisc remains")
 		}
 	})
 }
 
-func TestIdleConnectionKeepsItsTimeout(t *testing.T) {
-	s := newSite(t, families[0])
-	conn := s.open()
-	// Conntrack now sees the response, but not its acknowledgment.
-	s.must(s.cache.Invalidate())
-	conn.Echo("last")
-	s.must(s.node.Do(func() error {
-		flows, err := netlink.ConntrackTableList(netlink.ConntrackTable, unix.AF_INET)
-		if len(flows) != 1 || flows[0].TimeOut < 3600 {
-			t.Errorf("conntrack has %v, want one connection with a long timeout", flows)
+func (s *site) hasQdisc() bool {
+	qdiscs, err := s.node.Links().QdiscList(nil)
+	s.must(err)
+	return slices.ContainsFunc(qdiscs, func(q netlink.Qdisc) bool { return q.Type() == "clsact" })
+}
+
+func TestTrackedConnectionsAreNotCached(t *testing.T) {
+	forEachFamily(t, func(t *testing.T, s *site) {
+		s.open()
+		time.Sleep(300 * time.Millisecond) // The open connection may still owe an acknowledgment.
+		s.wantCached(s.client.Connect("tcp", net.JoinHostPort(s.lan+"100", "81")), false)
+		if got := s.node.Sysctl("netfilter/nf_conntrack_tcp_be_liberal"); got != "0" {
+			t.Errorf("nf_conntrack_tcp_be_liberal is %s", got)
 		}
-		return err
-	}))
+	})
 }
 
 func TestChangesReachOpenFlows(t *testing.T) {
 	forEachFamily(t, func(t *testing.T, s *site) {
 		conn := s.open()
-		s.must(s.node.Links().LinkSetMTU(s.node.Link("pod"), 1300))
-		s.awaitCached(conn)
-
 		enabled := s.want.Services
 		s.want.Services = map[flowcache.Service]bool{}
 		for service := range enabled {
@@ -86,12 +88,40 @@ func TestChangesReachOpenFlows(t *testing.T) {
 	})
 }
 
+func TestSmallerMTUReachesOpenFlows(t *testing.T) {
+	forEachFamily(t, func(t *testing.T, s *site) {
+		s.pod.ServeUDP(s.server, "pod")
+		s.open()
+		conn := s.client.Connect("udp", s.vip)
+		large := strings.Repeat("x", 1400)
+		for range 5 {
+			conn.Echo(large)
+		}
+		s.must(s.node.Links().LinkSetMTU(s.node.Link("pod"), 1300))
+		s.must(s.pod.Links().LinkSetMTU(s.pod.Link("eth0"), 1300))
+		for began := time.Now(); time.Since(began) < 5*time.Second; {
+			if _, err := conn.TryFor(large, 100*time.Millisecond); errors.Is(err, unix.EMSGSIZE) {
+				s.wantNoLoss(conn)
+				return
+			}
+		}
+		t.Error("the client has not learned the MTU")
+	})
+}
+
 func TestUnrepeatableFlowsAreNotCached(t *testing.T) {
 	for _, chain := range []string{"type nat hook postrouting priority 100; masquerade", "type filter hook forward priority 0; ip dscp set cs1"} {
 		s := newSite(t, families[0])
 		s.chain(chain)
 		s.sync(v1alpha1.ReasonFlowCacheAttached)
-		s.wantCached(s.client.Connect("tcp", s.vip), false)
+		s.pod.ServeUDP(s.server, "pod")
+		conn := s.client.Connect("udp", s.vip)
+		for range 10 {
+			conn.Echo("x")
+		}
+		if requests, replies := s.hits(); requests+replies > 0 {
+			t.Errorf("%s: %d requests and %d replies were hits", chain, requests, replies)
+		}
 	}
 }
 

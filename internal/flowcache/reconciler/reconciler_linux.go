@@ -22,8 +22,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/flowcache/hits"
 	"github.com/lvs-operator/lvs-operator/internal/flowcache/program"
 	"github.com/lvs-operator/lvs-operator/internal/flowcache/tcfilter"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/untracked"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -34,13 +35,17 @@ const (
 	auditInterval = 10 * time.Second
 )
 
+var tagger = untracked.Tagger{Timeout: netns.DefaultTimeout}
+
 // Config configures a Reconciler. All fields are required.
 type Config struct {
 	// Enabled is false if the Reconciler must only remove an earlier process's cache.
 	Enabled  bool
 	StateDir string
-	// Sysctls is the mount point of /proc/sys/net.
-	Sysctls string
+	// MaxFlows is the capacity of the cache.
+	MaxFlows uint32
+	// Refusal, which is usually nil, is why the cache must not be loaded.
+	Refusal error
 	// Changed is called when the Status has changed. It must not block.
 	Changed func()
 	Log     *slog.Logger
@@ -81,7 +86,7 @@ func (r *Reconciler) Status() flowcache.Status { return *r.status.Load() }
 func (r *Reconciler) Run(ctx context.Context) {
 	r.warn(r.counters.restore())
 	if !r.cfg.Enabled {
-		r.warn(r.removeExcept(nil))
+		r.warn(errors.Join(tagger.Remove(ctx), r.removeExcept(nil)))
 		return
 	}
 	defer r.stop(context.WithoutCancel(ctx))
@@ -123,11 +128,20 @@ func (r *Reconciler) collect(ctx context.Context) {
 		return
 	}
 	added, err := r.cache.Hits()
-	r.warn(errors.Join(err, r.counters.add(ctx, added, r.applied), relaxConntrack(sysctl.Tree{Root: r.cfg.Sysctls})))
+	r.warn(errors.Join(err, r.counters.add(ctx, added, r.applied.Addresses)))
 }
 
-// stop unloads the cache, and saves its last hits.
+// Remove deletes the qdiscs and the counters, which Run leaves for the next process. Run must have returned.
+func (r *Reconciler) Remove(context.Context) error {
+	if err := r.removeExcept(nil); err != nil {
+		return err
+	}
+	return r.counters.remove()
+}
+
+// stop unloads the cache, and saves its last hits. The qdiscs stay, because changing one drops the queued packets.
 func (r *Reconciler) stop(ctx context.Context) {
+	r.warn(tagger.Remove(ctx))
 	for _, index := range r.counters.report.Devices {
 		if device, err := netlink.LinkByIndex(index); err == nil {
 			r.warn(tcfilter.Detach(device))
@@ -142,19 +156,19 @@ func (r *Reconciler) stop(ctx context.Context) {
 }
 
 func (r *Reconciler) reconcile(ctx context.Context, desired flowcache.Desired) (status flowcache.Status, err error) {
-	if len(desired.Services) == 0 {
+	if !desired.Caches(netstate.TCP) && !desired.Caches(netstate.UDP) {
 		r.stop(ctx)
-		if err := r.removeExcept(nil); err != nil {
-			return status, err
-		}
-		return status, r.counters.reset()
+		return status, r.counters.setServices(desired.Services)
+	}
+	if r.cfg.Refusal != nil {
+		return status, r.cfg.Refusal
 	}
 	if r.cache == nil {
-		if r.cache, err = program.Load(); err != nil {
+		if r.cache, err = program.Load(r.cfg.MaxFlows); err != nil {
 			return status, err
 		}
 	}
-	if err := errors.Join(relaxConntrack(sysctl.Tree{Root: r.cfg.Sysctls}), r.update(desired)); err != nil {
+	if err := r.update(desired); err != nil {
 		r.stop(ctx)
 		return status, err
 	}
@@ -171,6 +185,7 @@ func (r *Reconciler) update(desired flowcache.Desired) (err error) {
 	}
 	if !maps.Equal(desired.Services, r.applied.Services) {
 		err = errors.Join(err, r.cache.SetServices(desired.Services))
+		r.warn(r.counters.setServices(desired.Services))
 	}
 	r.applied = desired
 	return err
@@ -185,8 +200,10 @@ func (r *Reconciler) attach(t topology) (flowcache.Status, error) {
 			selected = append(selected, index)
 		}
 	}
-	errs := errors.Join(r.removeExcept(selected), r.cache.SetLoop(t.indexOf(netstate.OwnPodsEnd)))
-	var foreign []string
+	errs := errors.Join(r.removeExcept(selected), r.cache.SetLoop(t.loop().Index))
+	r.counters.loopMAC = t.loop().HardwareAddr.String()
+	cachesTCP := r.applied.Caches(netstate.TCP)
+	var foreign, tagged []string
 	for _, index := range selected {
 		name := t.devices[index].Attrs().Name
 		switch err := tcfilter.Attach(t.devices[index], r.cache.Programs()); {
@@ -194,8 +211,11 @@ func (r *Reconciler) attach(t topology) (flowcache.Status, error) {
 			foreign = append(foreign, name)
 		case err != nil && !errors.Is(err, unix.ENODEV):
 			errs = cmp.Or(errs, fmt.Errorf("interface %s: %w", name, err))
+		case err == nil && cachesTCP && t.devices[index].Attrs().MasterIndex == 0:
+			tagged = append(tagged, name)
 		}
 	}
+	errs = cmp.Or(errs, tagger.Set(tagged))
 	switch {
 	case len(selected) == 0:
 		return flowcache.Status{}, errors.New("the node has no supported Ethernet interface")

@@ -10,7 +10,6 @@ import (
 	"net/netip"
 	"os/exec"
 	"testing"
-	"time"
 
 	"github.com/vishvananda/netlink"
 
@@ -25,7 +24,8 @@ type family struct{ name, lan, pods, bits string }
 
 var families = []family{{"ip", "192.0.2.", "10.244.0.", "/24"}, {"ip6", "2001:db8::", "fd00::", "/64"}}
 
-// site is a node that translates port 80 of a VIP to port 8080 of a pod.
+// site is a node that translates port 80 of a VIP to port 8080 of a pod. It tracks UDP as the last hop does.
+// For TCP, stateless rules stand in for NAT by IPVS, except on port 81, which is tracked.
 type site struct {
 	*Reconciler
 	family
@@ -47,7 +47,8 @@ func newSite(t *testing.T, f family) *site {
 	t.Helper()
 	lan := netlab.NewNetwork(t)
 	s := &site{family: f, t: t, client: lan.Host(f.lan + "10" + f.bits), node: lan.Host(f.lan + "1" + f.bits), pod: netlab.New(t)}
-	s.Reconciler = New(Config{Enabled: true, StateDir: t.TempDir(), Sysctls: "/proc/sys/net", Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
+	log := slog.New(slog.NewTextHandler(t.Output(), nil))
+	s.Reconciler = New(Config{Enabled: true, StateDir: t.TempDir(), MaxFlows: flowcache.MinFlows, Log: log})
 	s.must(s.node.Links().LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "pod"}, PeerName: "eth0", PeerNamespace: netlink.NsFd(s.pod.FD())}))
 	s.node.SetSysctl("ipv4/ip_forward", "1")
 	s.node.SetSysctl("ipv6/conf/all/forwarding", "1")
@@ -66,7 +67,12 @@ func newSite(t *testing.T, f family) *site {
 		ports := netstate.PortRange{Protocol: protocol, First: 77, Last: 90}
 		s.want.Services[flowcache.Service{VIP: netip.MustParseAddr(f.lan + "100"), Ports: ports}] = true
 	}
-	s.chain("type nat hook prerouting priority -100; meta l4proto { tcp, udp } th dport 80 dnat " + f.name + " to " + s.server)
+	s.chain("type nat hook prerouting priority -100; meta l4proto { tcp, udp } th dport 80-81 dnat " + f.name + " to " + s.server)
+	s.pod.ServeEcho(net.JoinHostPort(f.pods+"2", "8000"))
+	const raw = "type filter hook prerouting priority -300; "
+	s.chain(raw + "tcp dport 80 notrack tcp dport set 8000 " + f.name + " daddr set " + f.pods + "2")
+	s.chain(raw + "tcp sport 8000 notrack")
+	s.chain("type filter hook postrouting priority 0; tcp sport 8000 tcp sport set 80 " + f.name + " saddr set " + f.lan + "100")
 	s.chain("type filter hook forward priority 0; ct state invalid drop")
 	t.Cleanup(s.unload)
 	return s
@@ -129,17 +135,6 @@ func (s *site) use(conn *netlab.Conn) (requests, replies uint64) {
 		s.must(conn.EchoMany(20000))
 	}
 	return s.hits()
-}
-
-// awaitCached gives a flow with an outdated path time to expire and to be learned again.
-func (s *site) awaitCached(conn *netlab.Conn) {
-	s.t.Helper()
-	for began := time.Now(); time.Since(began) < 5*time.Second; {
-		if requests, replies := s.use(conn); requests > 0 && replies > 0 {
-			return
-		}
-	}
-	s.t.Error("the flow had no hits in both directions for 5 s")
 }
 
 // wantCached uses a connection, and checks whether both directions have hits.

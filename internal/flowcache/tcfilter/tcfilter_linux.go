@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 const (
@@ -29,12 +30,14 @@ var ErrForeign = errors.New("another program uses tc, tcx or XDP")
 var hooks = [...]uint32{netlink.HANDLE_MIN_INGRESS, netlink.HANDLE_MIN_EGRESS}
 
 // Programs are the entry points of a flow cache.
-type Programs struct{ Ingress, BridgePort, Egress *ebpf.Program }
+type Programs struct{ Ingress, BridgePort, Egress, OwnPods *ebpf.Program }
 
 // on returns a device's programs by hook. With br_netfilter, packets reach a bridge's own ingress hook
 // only after prerouting, so its ports look them up.
 func (p Programs) on(device netlink.Link) map[uint32]*ebpf.Program {
 	switch {
+	case device.Attrs().Name == netstate.OwnPodsLink:
+		return map[uint32]*ebpf.Program{netlink.HANDLE_MIN_EGRESS: p.OwnPods}
 	case device.Attrs().MasterIndex != 0:
 		return map[uint32]*ebpf.Program{netlink.HANDLE_MIN_INGRESS: p.BridgePort}
 	case device.Type() == "bridge":

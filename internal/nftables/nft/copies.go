@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/google/nftables"
+	"golang.org/x/sys/unix"
 )
 
 // Administrators save their firewall with "nft list ruleset", and load it with "nft -f" at boot. The
@@ -35,10 +36,13 @@ func SkipInCopies() Expr { return OIFName.IsNot(skipName) }
 // AcceptAtIngress is the last rule of an ingress chain. It lets a copy load before the device exists.
 func AcceptAtIngress() Rule { return NewRule(rehookComment, Accept()) }
 
-// IsCopy reports whether a table is dormant. Our own tables have no flags.
+// dormantFlag has both byte orders, because google/nftables 0.3.0 decodes the flags in that of the host.
+const dormantFlag = unix.NFT_TABLE_F_DORMANT | unix.NFT_TABLE_F_DORMANT<<24
+
+// IsCopy reports whether a table is dormant.
 func IsCopy(conn *nftables.Conn, table *nftables.Table) bool {
 	found, err := conn.ListTableOfFamily(table.Name, table.Family)
-	return err == nil && found.Flags != 0
+	return err == nil && found.Flags&dormantFlag != 0
 }
 
 // DeleteCopies deletes those of the tables that are dormant. Writing to one would activate it.

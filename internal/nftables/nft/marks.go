@@ -22,6 +22,8 @@ const (
 	// TagMasquerade is for packets that IPVS has translated and that the guard must masquerade. It stays
 	// on the packet, because clearing it would take another base chain.
 	TagMasquerade Tag = MarkPrefix + 2<<24
+	// TagUntracked is for the flow cache, which clears it at egress.
+	TagUntracked Tag = MarkPrefix + 3<<24
 )
 
 // SetTag tags a packet, and keeps the lower bytes of its priority.
@@ -45,6 +47,9 @@ func IsMasqueraded() Expr { return hasTag(TagMasquerade) }
 func IsTagged() Expr {
 	return priority.And(uint32(MarkMask &^ (TagLocalClient ^ TagDirector))).Is(MarkPrefix)
 }
+
+// HasRoomForTag matches packets that have neither a tag nor a traffic class in its place.
+func HasRoomForTag() Expr { return hasTag(0) }
 
 func hasTag(tag Tag) Expr {
 	return priority.And(MarkMask).Is(uint32(tag))

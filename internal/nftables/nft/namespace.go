@@ -72,6 +72,19 @@ func HasSet(conn *nftables.Conn, set *nftables.Set) bool {
 	return err == nil
 }
 
+// DeleteTableOf deletes the table of a set, if the set exists. Even a failed transaction costs an RCU grace period.
+func (n Namespace) DeleteTableOf(set *nftables.Set) error {
+	conn, err := n.Connect()
+	if err != nil || !HasSet(conn, set) {
+		return err
+	}
+	conn.DelTable(set.Table)
+	if err := conn.Flush(); err != nil && !IsErrno(err, unix.ENOENT) {
+		return fmt.Errorf("removing the nftables table %s: %w", set.Table.Name, err)
+	}
+	return nil
+}
+
 // Attribute returns the value of the first netlink attribute of a type, or nil.
 func Attribute(data []byte, kind uint16) []byte {
 	attributes, err := mdnetlink.NewAttributeDecoder(data)

@@ -17,6 +17,14 @@ func Counter() Expr { return Expr{&expr.Counter{}} }
 // Accept ends the chain. Later chains still see the packet.
 func Accept() Expr { return Expr{&expr.Verdict{Kind: expr.VerdictAccept}} }
 
+// Return continues in the chain that jumped to this one.
+func Return() Expr { return Expr{&expr.Verdict{Kind: expr.VerdictReturn}} }
+
+// OverRate is "limit rate over N/second burst N packets".
+func OverRate(perSecond uint32) Expr {
+	return Expr{&expr.Limit{Type: expr.LimitTypePkts, Over: true, Rate: uint64(perSecond), Unit: expr.LimitTimeSecond, Burst: perSecond}}
+}
+
 // Drop is "counter drop".
 func Drop() Expr { return All(Counter(), DropUncounted()) }
 

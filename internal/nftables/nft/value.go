@@ -28,7 +28,7 @@ type Expr []expr.Any
 // All joins matches and statements.
 func All(parts ...Expr) Expr { return slices.Concat(parts...) }
 
-// Not inverts the equality comparison or set lookup that ends a match. It panics for any other match.
+// Not inverts the equality comparison, range or set lookup that ends a match. It panics for any other match.
 func Not(match Expr) Expr {
 	rest := match[:len(match)-1]
 	switch last := match[len(rest)].(type) {
@@ -36,6 +36,12 @@ func Not(match Expr) Expr {
 		inverted := *last
 		inverted.Invert = !last.Invert
 		return All(rest, Expr{&inverted})
+	case *expr.Range:
+		if last.Op == expr.CmpOpEq {
+			inverted := *last
+			inverted.Op = expr.CmpOpNeq
+			return All(rest, Expr{&inverted})
+		}
 	case *expr.Cmp:
 		if last.Op == expr.CmpOpEq {
 			return All(rest, compare(expr.CmpOpNeq, last.Data))

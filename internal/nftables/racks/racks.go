@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/google/nftables"
-	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
@@ -65,14 +64,4 @@ func (t Tunnels) others(f nft.Family, nodes map[netip.Addr]netip.Addr) []nftable
 }
 
 // Remove deletes the table, if there is one.
-func (t Tunnels) Remove() error {
-	conn, err := nft.Namespace(t).Connect()
-	if err != nil || !nft.HasSet(conn, nodeMap(nft.IPv4)) {
-		return err
-	}
-	conn.DelTable(table())
-	if err := conn.Flush(); err != nil && !nft.IsErrno(err, unix.ENOENT) {
-		return fmt.Errorf("removing the table %s: %w", TableName, err)
-	}
-	return nil
-}
+func (t Tunnels) Remove() error { return nft.Namespace(t).DeleteTableOf(nodeMap(nft.IPv4)) }
