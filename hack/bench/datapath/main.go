@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -42,6 +43,7 @@ type options struct {
 	rounds  int
 	profile string
 	worst   bool
+	http    bool
 	source  string
 	docs    string
 }
@@ -60,7 +62,14 @@ func parse(args []string, help io.Writer) (options, error) {
 	flags.Lookup("profile").NoOptDefVal = string(plan.Datagram)
 	flags.StringVar(&o.source, "source", "", "checkout whose director and agent are measured (default: the current one)")
 	flags.StringVar(&o.docs, "docs", "", "Markdown page to write the tables into")
+	flags.BoolVar(&o.http, "http", false, "measure requests of wrk to nginx instead, with 1 VIP and by default on fewer paths")
 	err := flags.Parse(args)
+	if o.http {
+		o.vips = []int{1}
+		if !flags.Changed("paths") {
+			o.paths = plan.HTTPPaths()
+		}
+	}
 	switch {
 	case err != nil:
 		return o, err
@@ -91,6 +100,9 @@ func (o options) rigConfig(ctx context.Context, out io.Writer) (harness.Config, 
 		Directors: []network.Host{plan.Director, plan.DirectorWithAgent},
 		VIPs:      []v1alpha1.AddressRange{plan.VIPs4, plan.VIPs6}, RealServers: []v1alpha1.AddressRange{"192.168.11.0/24", "fd00:11::/64"},
 	}
+	if o.http {
+		config.Debian = append(config.Debian, programs.Nginx, programs.Wrk, programs.Ethtool)
+	}
 	if o.profile != "" {
 		config.Debian = append(config.Debian, programs.Perf)
 	}
@@ -101,8 +113,12 @@ func (o options) rigConfig(ctx context.Context, out io.Writer) (harness.Config, 
 	if err != nil {
 		return config, err
 	}
-	proxy, err := tools.Ensure(ctx, "kube-proxy")
-	config.Files = map[string]string{"kube-proxy": proxy}
+	distribution, err := tools.Distribution(ctx)
+	for _, program := range distribution.Node {
+		if filepath.Base(program) == "kube-proxy" {
+			config.Files = map[string]string{"kube-proxy": program}
+		}
+	}
 	return config, err
 }
 
@@ -117,8 +133,12 @@ func compare(ctx context.Context, o options, out io.Writer) error {
 			return errors.Join(fmt.Errorf("%w\nThe logs are in %s", err, logFile), rig.SaveLogs(ctx, logFile))
 		}
 		fmt.Fprint(out, "\n", text)
+		name := "datapath"
+		if o.http {
+			name = "http"
+		}
 		if o.docs != "" {
-			err = harness.BenchmarkSection("datapath", "bench-datapath").Write(o.docs, text)
+			err = harness.BenchmarkSection(name, "bench-"+name).Write(o.docs, text)
 		}
 		return err
 	})
@@ -144,6 +164,9 @@ func measure(ctx context.Context, rig *harness.Rig, o options, out io.Writer) (s
 			if err := r.run(ctx, paths); err != nil {
 				return "", err
 			}
+		}
+		if o.http {
+			return strings.Join(append(parts, r.http.table(o.selected(), true), r.http.table(o.selected(), false)), "\n"), nil
 		}
 		parts = append(parts, r.samples.table(vips, o.selected()))
 		if o.worst && vips == 1 {

@@ -21,6 +21,7 @@ type round struct {
 	vips    int
 	out     io.Writer
 	samples samples
+	http    httpSamples
 }
 
 // run measures paths on new hosts: those without kube-proxy, and then those in the cluster.
@@ -45,6 +46,12 @@ func (r *round) run(ctx context.Context, paths []plan.Path) error {
 }
 
 func (r *round) measure(ctx context.Context, paths []plan.Path) error {
+	if r.options.http && len(paths) > 0 {
+		var measured httpSamples
+		err := r.rig.Step(ctx, &measured, append([]string{"http", strconv.Itoa(r.options.rounds)}, namesOf(paths)...)...)
+		r.http = append(r.http, measured...)
+		return err
+	}
 	err := r.sample(ctx, "measure", r.options.rounds, paths)
 	if err == nil && r.options.profile != "" {
 		err = r.profile(ctx, paths)

@@ -34,6 +34,9 @@ type Debian struct{ Package, Path string }
 var (
 	Keepalived = Debian{"keepalived", "/usr/sbin/keepalived"}
 	HAProxy    = Debian{"haproxy", "/usr/sbin/haproxy"}
+	Nginx      = Debian{"nginx", "/usr/sbin/nginx"}
+	Wrk        = Debian{"wrk", "/usr/bin/wrk"}
+	Ethtool    = Debian{"ethtool", "/sbin/ethtool"}
 	Perf       = Debian{"linux-perf", "/usr/bin/perf"}
 )
 

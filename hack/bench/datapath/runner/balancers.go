@@ -233,6 +233,7 @@ func startNAT(ctx context.Context, _ int) error {
 func startHAProxy(ctx context.Context, vips int) error {
 	var config strings.Builder
 	config.WriteString("global\n maxconn 100\ndefaults\n mode tcp\n timeout connect 5s\n timeout client 1m\n timeout server 1m\n")
+	config.WriteString(" option splice-auto\n")
 	for _, f := range plan.Families() {
 		fmt.Fprintf(&config, "listen %s\n", f)
 		for i, server := range plan.ServerAddresses(f) {

@@ -17,6 +17,7 @@ import (
 const usage = `usage: runner up VIPS PATH...         create the hosts and program the load balancers
        runner join                    give all nodes the rules of kube-proxy
        runner measure ROUNDS PATH...  print the samples as JSON
+       runner http ROUNDS PATH...     print the samples of wrk and nginx as JSON
        runner sync CONNECTIONS PATH   print the cost of the sync daemons as JSON
        runner worst 1 PATH...         print the samples of the worst cases as JSON
        runner flood N PATH WORKLOAD   repeat an operation, for a profile`
@@ -44,6 +45,8 @@ func run(ctx context.Context, args []string) error {
 		return err
 	case "measure":
 		result, err = measure(count, paths)
+	case "http":
+		result, err = measureHTTP(ctx, count, paths)
 	case "worst":
 		result, err = measureWorstCases(ctx, paths)
 	case "sync":

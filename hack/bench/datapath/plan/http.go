@@ -1,0 +1,42 @@
+package plan
+
+import (
+	"fmt"
+	"strings"
+)
+
+// HTTPCase is a kind of HTTP traffic. Each request has RequestBytes.
+type HTTPCase struct {
+	ReplyKB   int
+	KeepAlive bool
+}
+
+// RequestBytes is the size of a request with cookies.
+const RequestBytes = 800
+
+// HTTPCases returns the cases in the order of the table.
+func HTTPCases() []HTTPCase {
+	return []HTTPCase{{1, true}, {30, true}, {1000, true}, {1, false}, {30, false}, {1000, false}}
+}
+
+// String returns the heading of a column.
+func (c HTTPCase) String() string {
+	size := strings.Replace(fmt.Sprint(c.ReplyKB, " KB"), "000 KB", " MB", 1)
+	if c.KeepAlive {
+		return size + ", keep-alive"
+	}
+	return size + ", close"
+}
+
+// HTTPPaths returns the names of the paths that get HTTP traffic by default.
+func HTTPPaths() []string {
+	return strings.Fields("ipvs dr dr-cache keepalived haproxy node node-cache proxy node-local node-local-cache proxy-local")
+}
+
+// HTTPSample has the instructions per request.
+type HTTPSample struct {
+	Path string
+	Case HTTPCase
+	// Announcer is for Path.Via, without nginx. All is for all hosts except the client and the switch.
+	Announcer, All int64
+}
