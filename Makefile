@@ -35,12 +35,12 @@ FROM ?= 00d803c
 # The oldest version that supports Services of type LoadBalancer.
 SERVICES_FROM ?= 0305ef6
 # The last released version, to which a rollback returns.
-ROLLBACK_TO ?= 2726f18
+ROLLBACK_TO ?= 14dc05b5
 
 E2E = $(GO) test -tags e2e -count=1 -parallel 3
 # Parts can run at the same time, each in a lab with a name of its own.
 LAB ?= e2e
-LAB_FLAGS = -lab $(LAB) $(if $(SLOWDOWN),-slowdown $(SLOWDOWN))
+LAB_FLAGS = -lab $(LAB) $(if $(SLOWDOWN),-slowdown $(SLOWDOWN)) $(if $(FLOW_CACHE),-flow-cache)
 RIG = $(GO) test -tags rig -count=1 -parallel 3
 # The parts of e2e-all. The part rig needs no cluster. Each of the others runs on a cluster of its
 # own, and selects groups of TestE2E. The part rest has all remaining groups.
@@ -217,6 +217,14 @@ e2e-kubernetes: ## Run the load balancer specs of Kubernetes, and write the resu
 bench-datapath: ## Compare the cost per packet and connection with bare IPVS, keepalived, kube-proxy and HAProxy.
 	@$(GO) run ./hack/bench/datapath --docs docs/reference/benchmarks.md
 
+.PHONY: bench-http
+bench-http: ## Compare the cost per HTTP request with the same load balancers, using nginx and wrk.
+	@$(GO) run ./hack/bench/datapath --http --rounds $(or $(ROUNDS),1) --docs docs/reference/benchmarks.md
+
+.PHONY: bench-connections
+bench-connections: ## Measure memory, sync, a takeover, a scrape and a pod change with 100,000 and 1,000,000 connections.
+	$(RIG) -timeout 60m -v -run TestManyConnections ./test/rig -args -all -virtual-time -entries 1000000
+
 .PHONY: bench-takeover
 bench-takeover: ## Compare takeovers with keepalived's (an hour) and MetalLB's (20 minutes). Resumes an interrupted run. FOR=35m limits the keepalived part, FRESH=1 starts over.
 	@$(GO) run ./hack/bench/takeover --docs docs/reference/benchmarks.md $(if $(FOR),--for $(FOR)) $(if $(FRESH),--fresh)
@@ -227,8 +235,8 @@ bench-scale: ## Measure directors with up to 10,000 virtual servers, about 50 mi
 	@$(GO) run ./hack/bench/scale --docs docs/reference/benchmarks.md $(if $(FRESH),--fresh)
 
 .PHONY: bench-rest
-bench-rest: ## Compare the cost of idle directors with that of an earlier commit (BASELINE), in 8 minutes.
-	@rm -rf out/baseline && git clone -qn . out/baseline && git -C out/baseline checkout -q $(or $(BASELINE),0305ef6)
+bench-rest: ## Compare the cost of idle directors with that of an earlier commit (BASELINE), in 12 minutes.
+	@rm -rf out/baseline && git clone -qn . out/baseline && git -C out/baseline checkout -q $(or $(BASELINE),14dc05b5)
 	@$(GO) run ./hack/bench/scale --rest out/baseline,. --docs docs/reference/benchmarks.md
 
 .PHONY: bench-bulk

@@ -266,6 +266,11 @@ type VirtualServerSpec struct {
 	// +optional
 	FlowCache FlowCache `json:"flowCache,omitempty"`
 
+	// connectionLimit limits the rate of new connections. It requires the DirectorPool's guard and the kernel module
+	// nft_limit. If omitted, there is no limit.
+	// +optional
+	ConnectionLimit *ConnectionLimit `json:"connectionLimit,omitempty"`
+
 	// quorum is the total weight of healthy real servers below which the VirtualServer is not Ready
 	// and the sorry server takes over. If omitted, one healthy server is enough.
 	// +optional

@@ -23,6 +23,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/live/export"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/untracked"
 	"github.com/lvs-operator/lvs-operator/internal/platform/capability"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
@@ -74,9 +75,8 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	group.Go(func() error { defer stopNotifying(); cluster.director.Run(ctx); return nil })
 	group.Go(func() error { cluster.api.Run(ctx, log, cluster.cacheOptions, cluster.setup); return nil })
 	group.Go(func() error { cluster.notifications.Run(notifyCtx); return nil })
-	inspector := &inspect.Inspector{Node: o.node, Director: forwarder{cluster}, Kernel: client.IPVS(), Link: cluster.director.LinkOf}
-	source := &hits.Source{Source: inspector, AgentDir: filepath.Join(o.stateDir, "agent"), OwnDir: o.stateDir}
-	traffic := &export.Collector{Source: source, MaxSeries: int(o.maxSeries), Log: log}
+	source := liveData(o, cluster, client)
+	traffic := &export.Collector{Source: source, Buckets: client.IPVS().ConnectionTableSize, MaxSeries: int(o.maxSeries), Log: log}
 	group.Go(func() error {
 		return listen.Serve(ctx, o.metrics, listen.Metrics("director", metrics.Registry, traffic))
 	})
@@ -87,6 +87,13 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 		return err
 	}
 	return cleanupIfRemoved(context.WithoutCancel(ctx), cluster.director, cluster.live, o.node, cluster.installation(cluster.live), log)
+}
+
+func liveData(o options, c *cluster, client *kernel.Client) export.Source {
+	inspector := &inspect.Inspector{
+		Node: o.node, Director: forwarder{c}, Kernel: client.IPVS(), Dropped: client.Guard.Dropped, Link: c.director.LinkOf,
+	}
+	return &hits.Source{Source: inspector, AgentDir: filepath.Join(o.stateDir, "agent"), OwnDir: o.stateDir}
 }
 
 // cleanup removes what directors left on the node. It also removes the agent's tables and filters, which would
@@ -104,7 +111,7 @@ func cleanup(ctx context.Context, o options, stdout io.Writer) error {
 	defer func() { _ = client.Close() }()
 	for _, remove := range []func(context.Context) error{
 		client.Restore, (&lasthop.LastHop{Timeout: netns.DefaultTimeout}).Remove, lasthop.TunnelFilter{Timeout: netns.DefaultTimeout}.Remove,
-		lasthop.Counters{Timeout: netns.DefaultTimeout}.Remove, tcfilter.RemoveAll,
+		lasthop.Counters{Timeout: netns.DefaultTimeout}.Remove, untracked.Tagger{Timeout: netns.DefaultTimeout}.Remove, tcfilter.RemoveAll,
 	} {
 		if err := remove(ctx); err != nil {
 			return fmt.Errorf("cleaning up the node: %w", err)

@@ -274,7 +274,7 @@ func TestFeedbackLastsUntilNextSuccess(t *testing.T) {
 		wait := func(want uint32) {
 			t.Helper()
 			time.Sleep(2 * schedule.Interval)
-			if got := s.Report(probe).Feedback; got != (weighs(want)) {
+			if got := s.Report(probe).Feedback; got != weighs(want) {
 				t.Errorf("feedback = %+v, want weight %d", got, want)
 			}
 		}

@@ -295,6 +295,9 @@ func (g *Guard) applyAll(ctx context.Context, changes []netstate.GuardChange) []
 // Handshakes returns an observer of the TCP connections that IPVS forwards.
 func (g *Guard) Handshakes() *handshakes.Observer { return g.nft.Handshakes() }
 
+// Dropped returns the attempts that the limit of each entry has dropped.
+func (g *Guard) Dropped(entries []netstate.GuardKey) ([]uint64, error) { return g.nft.Dropped(entries) }
+
 // SetDirectors sets the MAC addresses of the pool's other directors, whose packets for marked
 // services are not scheduled again. While the guard is disabled or unprepared, it only stores them.
 // Until the first call an earlier process's list applies, and a rebuilt guard marks nothing, so

@@ -91,6 +91,8 @@ type Port struct {
 	QuorumLost bool `json:"quorumLost,omitempty"`
 	// Traffic is nil if the kernel has no such IPVS service.
 	Traffic *Traffic `json:"traffic,omitempty"`
+	// Dropped counts the attempts above the connectionLimit. Only the first port of a VirtualServer with a limit has it.
+	Dropped *uint64 `json:"dropped,omitempty"`
 	// Servers is sorted by address.
 	Servers []Server `json:"servers,omitempty"`
 }
@@ -237,4 +239,14 @@ func (r Rate) Plus(other Rate) Rate {
 type Statistics struct {
 	Total        Traffic
 	Destinations map[netip.AddrPort]Traffic
+}
+
+// Entries returns the number of IPVS connection entries of a director's ports.
+func Entries(ports []Port) (entries int64) {
+	for i := range ports {
+		if t := ports[i].Traffic; t != nil {
+			entries += int64(t.Active) + int64(t.Inactive)
+		}
+	}
+	return entries
 }

@@ -76,6 +76,9 @@ func (k GuardKey) String() string {
 	if k.Refused != "" {
 		return "guard refuses " + service + " to " + string(k.Refused)
 	}
+	if k.Limits() {
+		return fmt.Sprintf("guard limits %s to %d of %s %d", service, k.Limit.PerSecond, protocolName(k.Limit.Of.Protocol), k.Limit.Of.Number)
+	}
 	for _, flag := range k.flags() {
 		if *flag.set {
 			return "guard " + flag.name + " " + service
@@ -101,8 +104,11 @@ func (k *GuardKey) flags() [5]guardFlag {
 // Qualifies reports whether the entry restricts or redirects a service. The service must not be
 // opened without it.
 func (k GuardKey) Qualifies() bool {
-	return k.Refused != "" || k.Proxied || k.Internal || k.Masqueraded || k.Remote || k.Stateful
+	return k.Refused != "" || k.Proxied || k.Internal || k.Masqueraded || k.Remote || k.Stateful || k.Limits()
 }
+
+// Limits reports whether the entry has a Limit.
+func (k GuardKey) Limits() bool { return k.Limit.PerSecond > 0 }
 
 // IsExtraPort reports whether the entry adds a port to a marked service: see GuardKey.For.
 func (k GuardKey) IsExtraPort() bool { return k.For != ServicePort{} }
@@ -136,6 +142,8 @@ func compareGuard(a, b GuardKey) int {
 	return cmp.Or(a.VIP.Compare(b.VIP), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port),
 		compareBools(a.Marked, b.Marked), cmp.Compare(a.Refused, b.Refused), compareBools(a.Proxied, b.Proxied),
 		compareBools(a.Internal, b.Internal), cmp.Compare(a.For.Protocol, b.For.Protocol), cmp.Compare(a.For.Number, b.For.Number),
+		cmp.Compare(a.Limit.PerSecond, b.Limit.PerSecond),
+		cmp.Compare(a.Limit.Of.Protocol, b.Limit.Of.Protocol), cmp.Compare(a.Limit.Of.Number, b.Limit.Of.Number),
 		cmp.Compare(a.EndPort, b.EndPort), compareBools(a.Masqueraded, b.Masqueraded), compareBools(a.Remote, b.Remote), compareBools(a.Stateful, b.Stateful))
 }
 

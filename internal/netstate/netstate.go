@@ -194,6 +194,15 @@ type GuardKey struct {
 	// For, if not zero, adds this port to that marked service of the same VIP, so that one service
 	// can have any set of ports. Such an entry is Marked, and also opens the port.
 	For ServicePort
+	// Limit, if not zero, limits the port's new connections. A port has one such entry at most.
+	Limit Limit
+}
+
+// Limit is a rate of new connections that several ports of a VIP share.
+type Limit struct {
+	PerSecond uint32
+	// Of is the first of those ports.
+	Of ServicePort
 }
 
 // ServicePort is a protocol and a port number.

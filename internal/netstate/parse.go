@@ -136,6 +136,10 @@ func (r *tokenReader) guard(s State) {
 		put(r, s.Guard, GuardKey{VIP: r.address()}, Present{})
 		return
 	}
+	if r.optional("limits") {
+		put(r, s.Guard, r.limit(), Present{})
+		return
+	}
 	refuses := r.optional("refuses")
 	var k GuardKey
 	for _, flag := range k.flags() {
@@ -161,6 +165,19 @@ func (r *tokenReader) guard(s State) {
 		}
 	}
 	put(r, s.Guard, k, Present{})
+}
+
+func (r *tokenReader) limit() GuardKey {
+	k := GuardKey{Protocol: r.protocol()}
+	r.ports(&k)
+	if r.optional("to") {
+		k.Limit.PerSecond = uint32(r.number(math.MaxUint32))
+	}
+	if !k.Limits() || !r.optional("of") {
+		r.fail("a limit needs a rate and a port")
+	}
+	k.Limit.Of = ServicePort{Protocol: r.protocol(), Number: uint16(r.number(math.MaxUint16))}
+	return k
 }
 
 func (r *tokenReader) ports(k *GuardKey) {

@@ -140,7 +140,7 @@ func (w *textWriter) destination(k DestinationKey, v Destination) {
 
 func (w *textWriter) guard(k GuardKey) {
 	w.address(k.VIP)
-	kinds := pick(k.Marked, 1, 0) + pick(k.Refused != "", 1, 0)
+	kinds := pick(k.Marked, 1, 0) + pick(k.Refused != "", 1, 0) + pick(k.Limits(), 1, 0)
 	for _, flag := range k.flags() {
 		kinds += pick(*flag.set, 1, 0)
 	}

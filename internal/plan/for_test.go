@@ -28,23 +28,25 @@ func TestForBasicVirtualServer(t *testing.T) {
 	web := serviceKey("192.168.11.200", 80, netstate.TCP)
 	vip := netip.MustParseAddr("192.168.11.200")
 	want := Desired{
-		Stored: Stored{Key: netstate.Key{Addr: vip}, State: netstate.State{
-			Guard: map[netstate.GuardKey]netstate.Present{
-				{VIP: vip}: {},
-				{VIP: vip, Protocol: netstate.TCP, Port: 80}: {},
-			},
-			Addresses: map[netstate.AddressKey]netstate.Address{
-				{Link: "dummy-lvs", Addr: vip}: {Source: netip.MustParseAddr("192.168.11.2")},
-			},
-			Services: map[netstate.ServiceKey]netstate.Service{
-				web: {Scheduler: "wrr", PersistencePrefix: 32},
-			},
-			Destinations: map[netstate.DestinationKey]netstate.Destination{
-				destinationKey(web, "192.168.11.135"): {Method: netstate.DR, Weight: 1},
-				destinationKey(web, "192.168.11.138"): {Method: netstate.DR, Weight: 2},
-			},
-		}, Owners: map[netstate.ServiceKey]types.NamespacedName{web: {Namespace: "shop", Name: "web"}},
-			Policies: map[netstate.ServiceKey]*Policy{web: {DrainTimeout: 30 * time.Second, Scale: 1, Quorum: 1}}},
+		Stored: Stored{
+			Key: netstate.Key{Addr: vip}, State: netstate.State{
+				Guard: map[netstate.GuardKey]netstate.Present{
+					{VIP: vip}: {},
+					{VIP: vip, Protocol: netstate.TCP, Port: 80}: {},
+				},
+				Addresses: map[netstate.AddressKey]netstate.Address{
+					{Link: "dummy-lvs", Addr: vip}: {Source: netip.MustParseAddr("192.168.11.2")},
+				},
+				Services: map[netstate.ServiceKey]netstate.Service{
+					web: {Scheduler: "wrr", PersistencePrefix: 32},
+				},
+				Destinations: map[netstate.DestinationKey]netstate.Destination{
+					destinationKey(web, "192.168.11.135"): {Method: netstate.DR, Weight: 1},
+					destinationKey(web, "192.168.11.138"): {Method: netstate.DR, Weight: 2},
+				},
+			}, Owners: map[netstate.ServiceKey]types.NamespacedName{web: {Namespace: "shop", Name: "web"}},
+			Policies: map[netstate.ServiceKey]*Policy{web: {DrainTimeout: 30 * time.Second, Scale: 1, Quorum: 1}},
+		},
 	}
 	if diff := cmp.Diff(want, desired, byValue...); diff != "" {
 		t.Errorf("desired (-want +got):\n%s", diff)

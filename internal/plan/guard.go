@@ -20,6 +20,11 @@ func (s *Snapshot) qualifiers(vs *parsed.VirtualServer) (entries []netstate.Guar
 	if s.schedulesOnlySYN(vs, netstate.TCP) {
 		entries = append(entries, netstate.GuardKey{Stateful: true})
 	}
+	if rate := vs.Policy.ConnectionsPerSecond; rate > 0 {
+		first := vs.PortGroups()[0][0]
+		limit := netstate.Limit{PerSecond: rate, Of: netstate.ServicePort{Protocol: first.Protocol, Number: first.Number}}
+		entries = append(entries, netstate.GuardKey{Limit: limit})
+	}
 	for _, clients := range s.refusedClients(vs) {
 		entries = append(entries, netstate.GuardKey{Refused: clients})
 	}

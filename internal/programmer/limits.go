@@ -69,6 +69,8 @@ func needGuard(key netstate.Key, want netstate.State, cause error) withheld {
 		switch service := serviceOf(k); {
 		case k.Refused != "":
 			services[service] = notEnforced(cause)
+		case k.Limits() && services[service] == nil:
+			services[service] = fmt.Errorf("%s has a connectionLimit: %w", key, cause)
 		case k.Marked && services[service] == nil:
 			services[service] = fmt.Errorf("%s needs firewall marks: %w", key, cause)
 		}

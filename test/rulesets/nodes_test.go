@@ -19,6 +19,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/racks"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/untracked"
 )
 
 // nodes writes the tables of each configuration. The names are those of the files in testdata.
@@ -34,6 +35,8 @@ var nodes = map[string]func(context.Context, *netlab.NS) error{
 	"node-affinity":         affinityAndDiversion,
 	"node-traffic":          trafficCounters,
 	"director-racks":        otherRacks,
+	"director-flow-cache":   cacheTags,
+	"director-limits":       connectionLimits,
 	"host-tunnels":          tunnels,
 }
 
@@ -223,4 +226,20 @@ func tunnels(ctx context.Context, ns *netlab.NS) error {
 func otherRacks(_ context.Context, ns *netlab.NS) error {
 	nodes := map[netip.Addr]netip.Addr{netstate.DeliveryAddress(peer4): peer4, netstate.DeliveryAddress(peer6): peer6}
 	return racks.Tunnels(namespace(ns)).Set(nodes, false)
+}
+
+func cacheTags(_ context.Context, ns *netlab.NS) error {
+	return untracked.Tagger(namespace(ns)).Set([]string{"eth0"})
+}
+
+func connectionLimits(ctx context.Context, ns *netlab.NS) error {
+	settings := pair()
+	settings.Features = guard.Limited
+	err := director(ctx, ns, settings)
+	limit := netstate.Limit{PerSecond: 500, Of: netstate.ServicePort{Protocol: netstate.TCP, Number: 80}}
+	for _, vip := range []netip.Addr{vip4, vip6} {
+		entry := netstate.GuardKey{VIP: vip, Protocol: netstate.TCP, Port: 80, Limit: limit}
+		err = errors.Join(err, guardOf(ns).Change(ctx, netstate.GuardChange{Verb: netstate.Add, Entry: entry}))
+	}
+	return err
 }

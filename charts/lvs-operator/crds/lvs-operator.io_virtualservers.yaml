@@ -98,6 +98,23 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: set
+              connectionLimit:
+                description: |-
+                  connectionLimit limits the rate of new connections. It requires the DirectorPool's guard and the kernel module
+                  nft_limit. If omitted, there is no limit.
+                properties:
+                  perSecond:
+                    description: |-
+                      perSecond is the number of new connections per second that a director accepts on each address, for all ports
+                      together. It allows a burst of the same number. The director drops and counts further attempts, also those of
+                      legitimate clients. A UDP flow is new if this director has seen none of its packets for 5 minutes.
+                    format: int32
+                    maximum: 1000000
+                    minimum: 1
+                    type: integer
+                required:
+                - perSecond
+                type: object
               directorPoolName:
                 default: default
                 description: |-

@@ -135,6 +135,13 @@ groups:
     annotations:
       summary: 'The conntrack table of {{ $labels.instance }} is almost full.'
       runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#a-node-does-not-forward-to-its-pods
+  - alert: LVSHashTableTooSmall
+    expr: lvs_director_ipvs_entries / lvs_director_ipvs_buckets > 4
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: 'The IPVS hash table of {{ $labels.instance }} is too small. Raise conn_tab_bits of the module ip_vs.'
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/guides/sizing.md#many-connections
   - alert: LVSRangeExhausted
     expr: max by (pool, range) (lvs_range_free_addresses) == 0
     for: 10m

@@ -16,11 +16,12 @@ func (s *session) checkCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "check", Short: "Check a cluster before you install the operator",
 		Long: `Check the Kubernetes version, the nodes, Pod Security, other load balancers, kube-proxy,
-Cilium and the operator's ports. The command only reads API objects, so it cannot see
+Cilium and the operator's ports. The command changes nothing, and cannot see
 kernel modules or host firewalls; directors report those after the installation.
 
 For a control plane VIP, the command also warns of a deadlock after a power failure, and
-of names that the API server's certificate lacks.
+of names that the API server's certificate lacks. For running directors, it warns of an IPVS
+hash table that is too small.
 
 Exit status: 0 nothing prevents the installation; 1 something does; 2 unknown.`,
 		Example: "  kubectl lvs check --range 192.168.11.240-192.168.11.250",

@@ -38,6 +38,8 @@ type Facts struct {
 	ControlPlane ControlPlane
 	// Pools is empty before the installation.
 	Pools v1alpha1.DirectorPoolList
+	// Tables has the running directors that have responded.
+	Tables []ConnectionTable
 }
 
 // ControlPlane holds the facts about a VIP for the API servers. It is empty if none is known.
@@ -79,6 +81,9 @@ func Gather(ctx context.Context, c *cluster.Client, planned netip.Addr) (f *Fact
 	f.CalicoBPF.Gap = cluster.Gap(get("", "default", &felix), "get felixconfiguration default")
 	f.CalicoBPF.Value, _, _ = unstructured.NestedBool(felix.Object, "spec", "bpfEnabled")
 	_ = c.List(ctx, &f.Pools) // Only the check of BGP aggregates needs them, and most clusters have none.
+	if len(f.Pools.Items) > 0 {
+		f.Tables = gatherTables(ctx, c)
+	}
 	f.ControlPlane = gatherControlPlane(ctx, c, planned)
 	return f, nil
 }

@@ -75,6 +75,9 @@ func Evaluate(f *Facts, ranges iprange.Ranges) (results []Result) {
 	if len(ranges) > 0 {
 		run("addresses", cmp.Or(f.Nodes.Gap, f.Services.Gap), func() (Status, string) { return f.addresses(ranges) })
 	}
+	if len(f.Tables) > 0 {
+		run("IPVS hash table", "", f.connectionTables)
+	}
 	return slices.Concat(results, f.aggregates(), f.controlPlane())
 }
 

@@ -6,6 +6,7 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/netip"
 	"slices"
 
@@ -43,6 +44,8 @@ type Inspector struct {
 	Node     string
 	Director Director
 	Kernel   Kernel
+	// Dropped returns the attempts that the limit of each entry has dropped.
+	Dropped func([]netstate.GuardKey) ([]uint64, error)
 	// Link returns the interface of a VIP, or nil while there is none.
 	Link func(vip netip.Addr) *checks.Link
 }
@@ -95,6 +98,34 @@ func (i *Inspector) Measure(ctx context.Context, ports []live.Port) error {
 				server.Traffic = &traffic
 			}
 		}
+	}
+	return errors.Join(err, i.measureLimits(ports))
+}
+
+func (i *Inspector) measureLimits(ports []live.Port) error {
+	var entries []netstate.GuardKey
+	var limited []*live.Port
+	byPort := map[netstate.ServiceKey]netstate.GuardKey{}
+	for n := range ports {
+		if n == 0 || ports[n].VIP != ports[n-1].VIP {
+			desired, _ := i.Director.Plan(ports[n].VIP)
+			for k := range desired.State.Guard {
+				if k.Limits() {
+					byPort[netstate.ServiceKey{Key: desired.Key, Protocol: k.Limit.Of.Protocol, Port: k.Limit.Of.Number}] = k
+				}
+			}
+		}
+		if k, found := byPort[ports[n].Key()]; found {
+			entries = append(entries, k)
+			limited = append(limited, &ports[n])
+		}
+	}
+	if len(entries) == 0 {
+		return nil
+	}
+	dropped, err := i.Dropped(entries)
+	for n := range dropped {
+		limited[n].Dropped = &dropped[n]
 	}
 	return err
 }

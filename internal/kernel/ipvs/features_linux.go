@@ -80,7 +80,7 @@ func (t *Table) Features(ctx context.Context) (Features, error) {
 		return f, err
 	}
 	f.Available = true
-	if f.ConnectionTableSize, err = t.connectionTableSize(ctx); err != nil {
+	if f.ConnectionTableSize, err = t.ConnectionTableSize(ctx); err != nil {
 		return f, err
 	}
 	for _, name := range schedulers {
@@ -160,9 +160,9 @@ func (m *modules) loaded(scheduler string) bool {
 	return err == nil
 }
 
-// connectionTableSize returns the maximum number of buckets in the connection table. Since Linux
+// ConnectionTableSize returns the maximum number of buckets in the connection table. Since Linux
 // 7.2 the table grows with the load, and only the module parameter gives the maximum.
-func (t *Table) connectionTableSize(ctx context.Context) (int, error) {
+func (t *Table) ConnectionTableSize(ctx context.Context) (int, error) {
 	m := &t.modules
 	m.mu.Lock()
 	defer m.mu.Unlock()

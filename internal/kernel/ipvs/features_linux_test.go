@@ -36,7 +36,7 @@ func TestConnectionTableSizeComesFromTheModuleParameter(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &Table{modules: modules{dir: dir}}
-	if size, err := c.connectionTableSize(t.Context()); err != nil || size != 4096 {
+	if size, err := c.ConnectionTableSize(t.Context()); err != nil || size != 4096 {
 		t.Errorf("%d buckets, %v, want 4096", size, err)
 	}
 }

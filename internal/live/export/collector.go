@@ -36,6 +36,7 @@ var (
 	portConnections = describe("lvs_virtualserver_connections_total", "Connections that this director scheduled.")
 	portPackets     = describe("lvs_virtualserver_received_packets_total", "Packets from clients that this director forwarded.")
 	portCached      = describe("lvs_virtualserver_cached_packets_total", "The part of the received packets that the flow cache forwarded.")
+	portDropped     = describe("lvs_virtualserver_dropped_connections_total", "Attempts that exceeded the connectionLimit.")
 	portBytes       = describe("lvs_virtualserver_received_bytes_total", "Bytes from clients that this director forwarded.")
 	portActive      = describe("lvs_virtualserver_active_connections", "Established connections. Only the active director reports them.")
 	portServers     = describe("lvs_virtualserver_ready_servers", "Real servers that get new connections. Only the active director reports them.")
@@ -53,6 +54,9 @@ var (
 	checkDuration     = describeServer("lvs_server_check_duration_seconds", "Duration of this director's last attempt of the health check.", "check")
 	checkFailures     = describeServer("lvs_server_check_failures_total", "This director's failed attempts of the health check.", "check")
 
+	entries = prometheus.NewDesc("lvs_director_ipvs_entries", "IPVS connection entries of the exported ports, in any state.", nil, nil)
+	buckets = prometheus.NewDesc("lvs_director_ipvs_buckets", "The largest size of the IPVS hash table.", nil, nil)
+
 	omittedPorts = prometheus.NewDesc("lvs_metrics_omitted_ports", "Ports that lack some or all of their series because of the series limit.", nil, nil)
 	readFailed   = prometheus.NewDesc("lvs_metrics_read_failed", "1 if this scrape could not read all traffic counters from the kernel.", nil, nil)
 )
@@ -64,6 +68,8 @@ type Collector struct {
 	Source Source
 	// Agent is true if Source is an agent, which reports only the traffic of pods.
 	Agent bool
+	// Buckets returns the size of the IPVS hash table. It is nil for an agent.
+	Buckets func(context.Context) (int, error)
 	// MaxSeries limits the series of ports, servers and checks. 0 disables them.
 	MaxSeries int
 	Log       *slog.Logger
@@ -104,9 +110,19 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 			budget--
 			to.counter(portCached, t.Cached.Packets)
 		}
+		if port.Dropped != nil && budget > 0 {
+			budget--
+			to.counter(portDropped, *port.Dropped)
+		}
 		if needed := serverSeries(port); needed <= budget {
 			budget, omitted = budget-needed, omitted-1
 			to.servers(port, c.Agent)
+		}
+	}
+	if c.Buckets != nil && len(ports) > 0 {
+		series{out: out}.gauge(entries, float64(live.Entries(ports)))
+		if size, err := c.Buckets(ctx); err == nil {
+			series{out: out}.gauge(buckets, float64(size))
 		}
 	}
 	series{out: out}.gauge(omittedPorts, float64(omitted))

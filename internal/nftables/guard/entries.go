@@ -48,6 +48,9 @@ func (g Guard) Change(ctx context.Context, changes ...netstate.GuardChange) erro
 		return !present && !found
 	})
 	if err = g.write(ctx, desired); nft.IsErrno(err, unix.ENOENT) {
+		if FeaturesOf(slices.Collect(maps.Keys(desired))...).Has(Limited) {
+			return fmt.Errorf("the module nft_limit is missing, or %w: %w", ErrNoTable, err)
+		}
 		return fmt.Errorf("%w: %w", ErrNoTable, err)
 	}
 	return err
@@ -86,10 +89,19 @@ func (g Guard) write(ctx context.Context, desired map[netstate.GuardKey]bool) er
 	if err := before.queue(conn, after); err != nil {
 		return err
 	}
+	limited, err := g.readLimits(ctx, maps.Keys(desired))
+	if err != nil {
+		return err
+	}
+	replaced, err := limited.queue(conn, desired)
+	if err != nil {
+		return err
+	}
 	if err := conn.Flush(); err != nil {
 		return err
 	}
 	before.deleteUnused(conn, after)
+	deleteUnusedLimits(conn, replaced)
 	return nil
 }
 
@@ -123,10 +135,10 @@ func parsePorts(e nftables.SetElement) (netstate.GuardKey, bool) {
 const extraPortComment = "for protocol %d port %d"
 
 // elements yields the sets and elements of an entry. An additional port has two elements: one
-// sets the mark and one accepts the packet. Refused clients have none: see restrictions.
+// sets the mark and one accepts the packet. The types restrictions and limits write their own.
 func (g Guard) elements(k netstate.GuardKey) iter.Seq2[entrySet, nftables.SetElement] {
 	return func(yield func(entrySet, nftables.SetElement) bool) {
-		if k.Refused != "" {
+		if k.Refused != "" || k.Limits() {
 			return
 		}
 		element := elementOf(k)
@@ -212,6 +224,9 @@ func (g Guard) entriesOf(kind *kind, elements []nftables.SetElement) ([]netstate
 	if kind == restrictedKind {
 		return g.listRestricted(elements)
 	}
+	if kind == limitedKind {
+		return g.listLimited(elements)
+	}
 	var entries []netstate.GuardKey
 	for _, e := range elements {
 		if k, ok := g.entryOf(kind, e); ok {
@@ -284,6 +299,10 @@ func (g Guard) Read(ctx context.Context, entries iter.Seq[netstate.GuardKey]) (m
 // hasEntry reports whether all elements of an entry exist.
 func (g Guard) hasEntry(ctx context.Context, conn *mdnetlink.Conn, k netstate.GuardKey) (bool, error) {
 	reply, err := g.getEntry(ctx, conn, setOf(k), k)
+	if len(reply) > 0 && k.Limits() {
+		intact, err := g.intactLimits([]netstate.GuardKey{k})
+		return len(intact) > 0 && limitIn(reply) == k.Limit, err
+	}
 	if len(reply) > 0 && k.IsExtraPort() {
 		reply, err = g.getEntry(ctx, conn, serviceKind.setFor(k), k)
 	}

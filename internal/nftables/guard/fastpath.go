@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
@@ -19,10 +20,14 @@ const maxComparedDirectors = 4
 // expression costs about 1% of what IPVS does with a packet, so these rules have no counter.
 func addFastPath(t *nft.Table, s Settings, prerouting, output *nft.Chain) {
 	isClient := senderIsClient(s.Directors)
+	prerouting.Add(nft.NewRule("not by an uplink", nft.Not(s.uplinks().match()), otherLinksChain.Goto()))
 	for _, f := range nft.Families {
 		checks := clientsChain.For(f).In(inetTable())
 		if s.Features.Has(Restricted) {
 			checks.Add(enforceSourceRanges(f))
+		}
+		if s.Features.Has(Limited) {
+			checks.Add(enforceLimits(f))
 		}
 		if s.Features.Has(Proxied) {
 			checks.Add(acceptProxied(f))
@@ -35,17 +40,19 @@ func addFastPath(t *nft.Table, s Settings, prerouting, output *nft.Chain) {
 			checks.Add(nft.NewRule("untracked", verdict))
 			comment, verdict = "check", clientsChain.For(f).Goto()
 		}
-		match := nft.All(s.uplinks().match(), isService(f), isClient)
+		match := nft.All(isService(f), isClient)
 		if f == nft.IPv4 {
 			match = nft.All(match, nft.Not(nft.SourceIsLocal()))
 		}
 		t.Chains = append(t.Chains, checks)
 		prerouting.Add(f.Rule(comment+" external clients", match, verdict))
-		if s.Features.Has(Translated) {
-			prerouting.Add(untrackReplies(f))
-		}
-		prerouting.Add(acceptOtherIncoming(f))
 	}
+	prerouting.Add(acceptOtherIncoming(s, true)...)
+	otherLinks := otherLinksChain.In(inetTable(), acceptOwnPods())
+	otherLinks.Add(acceptOtherIncoming(s, len(s.Links) > 0)...)
+	otherLinks.Add(nft.NewRule("the remaining packets", classifyChain.Goto()))
+	t.Chains = append(t.Chains, otherLinks)
+
 	comment, next := "forwarded for a client", handshakes.Chain
 	if s.Features.Has(Translated) {
 		comment, next = "forwarded or translated for a client", translatedChain
@@ -60,15 +67,28 @@ func addFastPath(t *nft.Table, s Settings, prerouting, output *nft.Chain) {
 	}
 }
 
+// acceptOwnPods leaves the packets for local pods to package lasthop.
+func acceptOwnPods() nft.Rule {
+	return nft.NewRule("chosen by this node's IPVS", nft.IIFName.Is(netstate.OwnPodsEnd), nft.Accept())
+}
+
 // acceptOtherIncoming accepts the packets that no rule of preroutingRules would match. With IPv4, those
-// rules also filter connection sync and spoofed sources.
-func acceptOtherIncoming(f nft.Family) nft.Rule {
-	other := nft.All(nft.Not(f.ToVIP()), nft.Not(f.FromVIP()))
-	if f == nft.IPv4 {
-		multicast := netip.MustParsePrefix("224.0.0.0/4")
-		other = nft.All(other, nft.Not(nft.InNetwork(f.Daddr(), multicast)), nft.Not(nft.SourceIsLocal()))
+// rules also filter connection sync, and spoofed sources on the interfaces that have accept_local.
+func acceptOtherIncoming(s Settings, acceptsLocal bool) (rules []nft.Rule) {
+	for _, f := range nft.Families {
+		if s.Features.Has(Translated) {
+			rules = append(rules, untrackReplies(f))
+		}
+		other := nft.All(nft.Not(f.ToVIP()), nft.Not(f.FromVIP()))
+		if f == nft.IPv4 {
+			other = nft.All(other, nft.Not(nft.InNetwork(f.Daddr(), netip.MustParsePrefix("224.0.0.0/4"))))
+		}
+		if f == nft.IPv4 && acceptsLocal {
+			other = nft.All(other, nft.Not(nft.SourceIsLocal()))
+		}
+		rules = append(rules, f.Rule("other traffic", other, nft.Accept()))
 	}
-	return f.Rule("other traffic", other, nft.Accept())
+	return rules
 }
 
 // senderIsClient matches packets that no other director sent.

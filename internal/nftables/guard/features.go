@@ -21,6 +21,7 @@ const (
 	Ranges
 	Masqueraded
 	Stateful
+	Limited
 	// Translated follows from Settings.NAT instead of from an entry.
 	Translated
 )

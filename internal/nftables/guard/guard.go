@@ -130,7 +130,7 @@ func write(conn *nftables.Conn, t nft.Table, added []netstate.GuardKey) error {
 	return nft.WrapUnsupported(conn.Flush())
 }
 
-// queueRestrictions queues the refused clients among the entries of a new table. If the rules are
+// queueRestrictions queues the refused clients and limits among the entries of a new table. If the rules are
 // replaced, it also converts the refused clients of an earlier version.
 func queueRestrictions(conn *nftables.Conn, entries []netstate.GuardKey, replacesRules bool) error {
 	if replacesRules {
@@ -146,6 +146,9 @@ func queueRestrictions(conn *nftables.Conn, entries []netstate.GuardKey, replace
 	desired := make(map[netstate.GuardKey]bool, len(entries))
 	for _, k := range entries {
 		desired[k] = true
+	}
+	if _, err := (limits{}).queue(conn, desired); err != nil {
+		return err
 	}
 	var none restrictions
 	return none.queue(conn, none.with(desired))

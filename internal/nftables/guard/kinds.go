@@ -24,6 +24,7 @@ var (
 	vipKind        = &kind{name: "vips", noRanges: true}
 	serviceKind    = &kind{name: "services"}
 	restrictedKind = &kind{name: restrictedSet, feature: Restricted, value: &nftables.TypeVerdict}
+	limitedKind    = &kind{name: "limited", feature: Limited, value: &nftables.TypeVerdict}
 
 	kinds = []*kind{
 		vipKind,
@@ -35,12 +36,16 @@ var (
 		{name: "remote", flag: func(k *netstate.GuardKey) *bool { return &k.Remote }},
 		{name: "stateful", flag: func(k *netstate.GuardKey) *bool { return &k.Stateful }, feature: Stateful},
 		restrictedKind,
+		limitedKind,
 	}
 )
 
 func kindOf(k netstate.GuardKey) *kind {
 	if k.Refused != "" {
 		return restrictedKind
+	}
+	if k.Limits() {
+		return limitedKind
 	}
 	for _, kind := range kinds {
 		if kind.flag != nil && *kind.flag(&k) {

@@ -30,9 +30,11 @@ var (
 	// direction.
 	preroutingChain = nft.ChainSpec{Name: "prerouting", Hook: nftables.ChainHookPrerouting, Priority: -300}
 	// Reached from preroutingChain.
-	clientsChain = nft.ChainSpec{Name: "clients"}
-	syncChain    = nft.ChainSpec{Name: "sync-senders"}
-	toVIPChain   = nft.ChainSpec{Name: "to-vip"}
+	otherLinksChain = nft.ChainSpec{Name: "other-links"}
+	classifyChain   = nft.ChainSpec{Name: "classify"}
+	clientsChain    = nft.ChainSpec{Name: "clients"}
+	syncChain       = nft.ChainSpec{Name: "sync-senders"}
+	toVIPChain      = nft.ChainSpec{Name: "to-vip"}
 	// After connection tracking, before any rule reads its result.
 	lostInChain = nft.ChainSpec{Name: "lost-in", Hook: nftables.ChainHookPrerouting, Priority: -199}
 	// After all filters, before IPVS.

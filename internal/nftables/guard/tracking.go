@@ -27,7 +27,8 @@ func addTracking(t *nft.Table, s Settings) {
 		addFastPath(t, s, &in, &out)
 	}
 	t.Chains = append(t.Chains, refusalSample())
-	in.Add(preroutingRules(localClients)...)
+	in.Add(nft.NewRule("the remaining packets", classifyChain.Goto()))
+	t.AddChain(inetTable(), classifyChain, preroutingRules(localClients)...)
 	out.Add(outputRules(localClients && s.Features.Has(Translated))...)
 	t.Chains = append(t.Chains, in, out)
 	for _, f := range nft.Families {
@@ -42,8 +43,7 @@ func addTracking(t *nft.Table, s Settings) {
 func preroutingRules(localClients bool) []nft.Rule {
 	rules := []nft.Rule{
 		nft.NewRule("connection sync", nft.IsUDP(), syncChain.Jump()),
-		// These packets are for local pods, and package lasthop translates them.
-		nft.NewRule("chosen by this node's IPVS", nft.IIFName.Is(netstate.OwnPodsEnd), nft.Accept()),
+		acceptOwnPods(),
 		// accept_local would admit packets with an address of the node as their source.
 		nft.IPv4.Rule("drop spoofed sources", nft.SourceIsLocal(), nft.IIFName.In("link-names"), nft.Not(nft.IPv4.FromVIP()), nft.Drop()),
 	}
@@ -63,6 +63,7 @@ func preroutingRules(localClients bool) []nft.Rule {
 //   - Accept later fragments, which have no port.
 //   - Drop clients outside a service's source ranges.
 //   - Accept packets for the cluster's service proxy unchanged.
+//   - Drop new connections above a limit.
 //   - Untrack and accept packets for the other services.
 //   - Drop the remaining TCP, UDP and SCTP packets.
 //   - Untrack everything else, notably ICMP errors, which IPVS forwards to real servers. A tracked
@@ -74,6 +75,7 @@ func toVIPRules(f nft.Family, on uplinks, localClients bool) []nft.Rule {
 		acceptProxied(f),
 		acceptInternal(f, "not by an uplink", nft.Not(on.match())),
 		nft.NewRule("sent by a director", senderIsDirector(), nft.SetTag(nft.TagDirector)),
+		enforceLimits(f),
 		tagMasqueraded(f),
 	}
 	if localClients {

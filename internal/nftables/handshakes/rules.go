@@ -65,7 +65,7 @@ func recordCompletion(f nft.Family, path nft.Value) nft.Expr {
 }
 
 var (
-	classifyChain = nft.ChainSpec{Name: "handshakes-classify"}
+	synChain      = nft.ChainSpec{Name: "handshakes-syn"}
 	directChain   = nft.ChainSpec{Name: "handshakes-direct"}
 	tunneledChain = nft.ChainSpec{Name: "handshakes-tunneled"}
 )
@@ -73,33 +73,34 @@ var (
 // afterIPVS returns the chains of a director. It sees no replies, so a handshake is complete when
 // the client acknowledges anything. Packets with PSH are ignored to save their lookup.
 func afterIPVS(table *nftables.Table) []nft.Chain {
-	direct := directChain.In(table)
+	flags := nft.IPv4.TCP().Flags
+	direct := directChain.In(table, nft.NewRule("SYN", flags.HasAny(nft.TCPSYN), synChain.Goto()))
+	syn := synChain.In(table)
 	tunneled := tunneledChain.In(table)
 	for _, f := range nft.Families {
-		direct.Add(clientRules(f, f.TCP(), f.NextHop())...)
+		syn.Add(recordSYN(f, f.TCP(), f.NextHop()))
+		direct.Add(f.Rule("ACK", recordACK(f, f.TCP(), f.NextHop())))
 		// A packet with IP options yields a path that matches no real server.
-		tunneled.Add(clientRules(f, f.InnerTCP(), f.Daddr())...)
+		inner := f.InnerTCP()
+		tunneled.Add(recordSYN(f, inner, f.Daddr()),
+			f.Rule("ACK", inner.FlagsAre(nft.TCPSYN|nft.TCPRST|nft.TCPPSH, 0), recordACK(f, inner, f.Daddr())))
 	}
-	return []nft.Chain{
-		Chain.In(table, nft.NewRule("not UDP", nft.Not(nft.IsUDP()), classifyChain.Goto())),
-		classifyChain.In(table,
-			nft.NewRule("TCP without data", nft.TCPFlagsAre(nft.TCPPSH|nft.TCPRST, 0), directChain.Goto()),
-			nft.NewRule("tunnels", nft.Not(nft.IsTCP()), tunneledChain.Goto())),
-		direct,
-		tunneled,
-	}
+	entry := Chain.In(table,
+		nft.NewRule("TCP without data", nft.TCPFlagsAre(nft.TCPPSH|nft.TCPRST, 0), directChain.Goto()),
+		nft.NewRule("tunnels", nft.Not(nft.IsTCPOrUDP()), tunneledChain.Goto()))
+	return []nft.Chain{entry, direct, syn, tunneled}
 }
 
-// clientRules record the packets of clients. via is the address to which IPVS sends them.
-func clientRules(f nft.Family, p nft.TCPPacket, via nft.Operand) []nft.Rule {
-	client := nft.Key(p.Saddr, p.SPort)
+// recordSYN and recordACK take the packets of clients. via is the address to which IPVS sends them.
+func recordSYN(f nft.Family, p nft.TCPPacket, via nft.Operand) nft.Rule {
 	path := nft.Key(p.Daddr, p.DPort, via)
-	return []nft.Rule{
-		f.Rule("SYN", p.FlagsAre(nft.TCPSYN|nft.TCPACK, nft.TCPSYN), path.NotIn(skipped.of(f)),
-			clients.add(f, client), waiting.add(f, path)),
-		f.Rule("ACK", p.FlagsAre(nft.TCPSYN|nft.TCPRST|nft.TCPPSH, 0), client.In(clients.of(f)),
-			client.DeleteFrom(clients.of(f)), recordCompletion(f, path)),
-	}
+	return f.Rule("SYN", p.FlagsAre(nft.TCPSYN|nft.TCPACK, nft.TCPSYN), path.NotIn(skipped.of(f)),
+		clients.add(f, nft.Key(p.Saddr, p.SPort)), waiting.add(f, path))
+}
+
+func recordACK(f nft.Family, p nft.TCPPacket, via nft.Operand) nft.Expr {
+	client := nft.Key(p.Saddr, p.SPort)
+	return nft.All(client.In(clients.of(f)), client.DeleteFrom(clients.of(f)), recordCompletion(f, nft.Key(p.Daddr, p.DPort, via)))
 }
 
 // afterDNAT returns the chain of a node with pods, where a handshake is complete when the pod replies.

@@ -52,7 +52,7 @@ func markForMasquerading() nft.Rule {
 func divertPods(f nft.Family) []nft.Rule {
 	divert := f.Service().VerdictMap(divertedMap(f).Name)
 	return []nft.Rule{
-		f.Rule("divert bridged pods", nft.IIFName.IsNot(netstate.OwnPodsEnd), isBridged(f), divert),
+		f.Rule("divert bridged pods", isBridged(f), nft.IIFName.IsNot(netstate.OwnPodsEnd), divert),
 		f.Rule("divert routed pods",
 			nft.IIFName.IsNot(netstate.OwnPodsEnd), nft.Not(nft.IsFromDirector()), nft.Not(arrivedByTunnel(f)),
 			nft.Not(arrivedByUplink()), nft.Not(routesBackOut()), divert,

@@ -23,9 +23,8 @@ func layout(noReset bool) nft.Table {
 
 // tracking restores connection tracking for packets that a guard has untracked, so that DNAT applies.
 func tracking() []nft.Chain {
-	untagged := nft.NewRule("not tagged by a guard", nft.Not(nft.IsTagged()), nft.Accept())
-	in := trackChain.In(podsTable(), untagged)
-	out := trackOutChain.In(podsTable(), untagged)
+	in := taggedChain.In(podsTable())
+	out := taggedOutChain.In(podsTable())
 	for _, f := range nft.Families {
 		in.Add(
 			f.Rule("sent by a director", nft.IsFromDirector(), isDelivered(f), nft.Counter(), nft.Retrack(), nft.Accept()),
@@ -34,7 +33,10 @@ func tracking() []nft.Chain {
 		)
 		out.Add(f.Rule("from local processes", nft.IsFromLocalClient(), hasLocalPod(f), nft.Counter(), nft.Retrack(), nft.Accept()))
 	}
-	return []nft.Chain{in, out}
+	return []nft.Chain{
+		in, trackChain.In(podsTable(), nft.NewRule("tagged by a guard", nft.IsTagged(), taggedChain.Goto())),
+		out, trackOutChain.In(podsTable(), nft.NewRule("tagged by a guard", nft.IsTagged(), taggedOutChain.Goto())),
+	}
 }
 
 // delivery passes the first packet of a connection to the chain of its service.
@@ -89,17 +91,15 @@ func afterDNAT(noReset bool) []nft.Chain {
 // postrouting masquerades where replies would bypass the node, and clamps the MSS for tunnels.
 func postrouting() []nft.Chain {
 	masquerade := masqueradeChain.In(podsTable(), masqueradeCiliumPods())
-	mss := mssChain.In(podsTable(),
-		nft.NewRule("TCP without SYN and RST", nft.TCPFlagsAre(nft.TCPSYN|nft.TCPRST, 0), nft.Accept()),
-		nft.NewRule("not TCP", nft.Not(nft.IsTCP()), nft.Accept()),
-	)
+	entry := mssChain.In(podsTable(), nft.NewRule("SYN or RST", nft.Not(nft.TCPFlagsAre(nft.TCPSYN|nft.TCPRST, 0)), answersChain.Goto()))
+	mss := answersChain.In(podsTable())
 	for _, f := range nft.Families {
 		masquerade.Add(f.Rule("hairpin", isHairpin(f), nft.Masquerade()))
 		masquerade.Add(masquerades(f)...)
 		mss.Add(countReplies(f))
 		mss.Add(f.Rule("clamp the MSS for a tunnel", nft.IsTCPWithSYN(), clampMSS(f)))
 	}
-	return []nft.Chain{masquerade, mss}
+	return []nft.Chain{masquerade, entry, mss}
 }
 
 func resetOrDrop(noReset bool) nft.Expr {

@@ -12,6 +12,9 @@ var (
 	// -200.
 	trackChain    = nft.ChainSpec{Name: "track", Hook: nftables.ChainHookPrerouting, Priority: -250}
 	trackOutChain = nft.ChainSpec{Name: "track-out", Hook: nftables.ChainHookOutput, Priority: -250}
+	// Reached from those two.
+	taggedChain    = nft.ChainSpec{Name: "tagged"}
+	taggedOutChain = nft.ChainSpec{Name: "tagged-out"}
 	// Before kube-proxy, the host port rules and the guard's identity DNAT: the first translation
 	// wins.
 	deliverChain    = nft.ChainSpec{Name: "deliver", Hook: nftables.ChainHookPrerouting, Priority: -111, Type: nftables.ChainTypeNAT}
@@ -28,7 +31,8 @@ var (
 	untranslatedChain = nft.ChainSpec{Name: "untranslated"}
 	masqueradeChain   = nft.ChainSpec{Name: "source-nat", Hook: nftables.ChainHookPostrouting, Priority: 99, Type: nftables.ChainTypeNAT}
 	// After all SNAT, which happens at 100, so replies have the VIP as their source again.
-	mssChain = nft.ChainSpec{Name: "fit", Hook: nftables.ChainHookPostrouting, Priority: 110}
+	mssChain     = nft.ChainSpec{Name: "fit", Hook: nftables.ChainHookPostrouting, Priority: 110}
+	answersChain = nft.ChainSpec{Name: "answers"} // Reached from mssChain.
 )
 
 func familySet(f nft.Family, name string, key nftables.SetDatatype) *nftables.Set {

@@ -15,7 +15,7 @@ func countConnections(f nft.Family) nft.Rule {
 
 // countReplies counts the SYN and RST packets that leave the node from a VIP.
 func countReplies(f nft.Family) nft.Rule {
-	return f.Rule("reply of a pod", nft.Not(nft.TCPFlagsAre(nft.TCPSYN|nft.TCPRST, 0)), f.FromVIP(), nft.Counter())
+	return f.Rule("reply of a pod", f.FromVIP(), nft.Counter())
 }
 
 // Traffic returns the number of TCP connections forwarded to local pods since the table was
@@ -35,7 +35,7 @@ func (h *LastHop) Traffic(ctx context.Context) (connections, replies uint64, err
 			chain nft.ChainSpec
 			rule  nft.Rule
 			to    *uint64
-		}{{deliverChain, countConnections(f), &connections}, {mssChain, countReplies(f), &replies}} {
+		}{{deliverChain, countConnections(f), &connections}, {answersChain, countReplies(f), &replies}} {
 			packets, err := nft.CountedPackets(conn, from.chain.In(podsTable()).Chain, from.rule.Comment)
 			if err != nil {
 				return 0, 0, fmt.Errorf("reading the traffic counters of local pods: %w", err)

@@ -118,6 +118,8 @@ func needsGuard(vs *parsed.VirtualServer) string {
 	switch {
 	case len(vs.SourceRanges) > 0:
 		return "sourceRanges"
+	case vs.Policy.ConnectionsPerSecond > 0:
+		return "connectionLimit"
 	case vs.Method == v1alpha1.ForwardingMethodNAT:
 		return "forwardingMethod NAT"
 	case vs.HasRanges():

@@ -43,6 +43,8 @@ type Policy struct {
 	PassiveDetection v1alpha1.PassiveDetection
 	// MaxReportedWeight is the largest weight that a health check response may report.
 	MaxReportedWeight uint32
+	// ConnectionsPerSecond is 0 without a limit.
+	ConnectionsPerSecond uint32
 }
 
 func readPolicy(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
@@ -67,6 +69,9 @@ func readPolicy(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 	p.DrainTimeout, p.PassiveDetection = DefaultDrainTimeout, spec.PassiveDetection
 	p.OnNodeFailure = spec.OnNodeFailure
 	p.Floating = spec.Floating
+	if spec.ConnectionLimit != nil {
+		p.ConnectionsPerSecond = uint32(max(spec.ConnectionLimit.PerSecond, 0))
+	}
 	if spec.Drain != nil && spec.Drain.Timeout != nil {
 		p.DrainTimeout = spec.Drain.Timeout.Duration
 	}

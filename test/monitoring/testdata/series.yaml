@@ -1,5 +1,7 @@
 # One sample a minute, in promtool's notation.
 healthy:
+  'lvs_director_ipvs_entries{instance="a"}': '16384x20'
+  'lvs_director_ipvs_buckets{instance="a"}': '4096x20'
   'lvs_director_bgp_advertising{instance="a",pool="default"}': '1x20'
   'lvs_director_bgp_session_up{instance="a",pool="default",peer="router"}': '1x20'
   'lvs_director_active{instance="a",pool="default",group="0"}': '1x20'
@@ -68,6 +70,8 @@ faults:
     'lvs_director_transitions_total{instance="a",reason="Expired"}': '0+1x20'
   LVSConntrackTableFull:
     'lvs_realserver_tracked_connections{instance="a"}': '900x20'
+  LVSHashTableTooSmall:
+    'lvs_director_ipvs_entries{instance="a"}': '20000x20'
   LVSRangeExhausted:
     'lvs_range_free_addresses{pool="default",range="services"}': '0x20'
   LVSMetricsIncomplete:
