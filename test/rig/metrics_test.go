@@ -4,6 +4,7 @@ package rig
 
 import (
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,7 +14,9 @@ import (
 
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
 )
@@ -36,8 +39,22 @@ func TestReleasedMetrics(t *testing.T) {
 		t.Cleanup(func() { wait() })
 	}
 
+	// An agent has hits only for UDP.
+	s.Create(t, rigtest.Web("datagrams", singleVIP, withUDP, func(spec *v1alpha1.VirtualServerSpec) {
+		spec.RealServers = nil
+		spec.HealthChecks = nil
+		spec.ForwardingMethod = v1alpha1.ForwardingMethodNode
+		spec.PodSelector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": "shop"}}
+	}))
+	s.AwaitReady(t, "datagrams")
+	flow := listenUDP(t, network.Far, netip.MustParseAddrPort("192.168.12.10:0"))
+
 	missing := releasedMetrics(t)
 	rigtest.Eventually(t, time.Minute, func() error {
+		for range 5 {
+			_, err := flow.WriteToUDPAddrPort([]byte("hello"), netip.MustParseAddrPort(singleVIP+":80"))
+			rigtest.Must(t, err)
+		}
 		gathered := slices.Concat(gather(t, "realserver", node.Agent), gather(t, "manager", node.Manager))
 		for _, director := range s.Directors {
 			gathered = append(gathered, gather(t, "director", director.Director)...)

@@ -4,6 +4,7 @@ package rig
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"syscall"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
@@ -52,7 +54,16 @@ func forwardsByWeight(t *testing.T, r *rigtest.Rig) {
 
 func reportsConflict(t *testing.T, r *rigtest.Rig) {
 	r.Serve(t, rigtest.Web("older", "192.168.11.204"))
-	time.Sleep(1100 * time.Millisecond) // Creation timestamps have a resolution of one second.
+	// Creation timestamps have a resolution of one second, and the guest's clock may outrun the API server's.
+	older := r.VirtualServer(t, "older").CreationTimestamp
+	rigtest.Eventually(t, time.Minute, func() error {
+		trial := rigtest.Web("newer", "192.168.11.204")
+		rigtest.Must(t, r.API.Create(t.Context(), trial, client.DryRunAll))
+		if !older.Before(&trial.CreationTimestamp) {
+			return errors.New("the API server's clock has not advanced")
+		}
+		return nil
+	})
 	r.Create(t, rigtest.Web("newer", "192.168.11.204"))
 	wantMentions(t, r.AwaitCondition(t, "newer", v1alpha1.ConditionAccepted, v1alpha1.ReasonConflict), "default/older")
 	if !meta.IsStatusConditionTrue(r.VirtualServer(t, "older").Status.Conditions, v1alpha1.ConditionReady) {

@@ -45,6 +45,7 @@ func (c nodeCheck) Check(_ context.Context, target health.Target) (health.Feedba
 			return health.Feedback{}, health.UnconfirmedError(noAnswer) // A host may have a static neighbor entry.
 		}
 		return health.Feedback{}, errors.New(noAnswer)
+	default: // A switch may have answered for the node.
 	}
 	n := c.nodes.get(target)
 	defer func() { c.nodes.set(target, n) }()
