@@ -42,7 +42,7 @@ func compareRest(ctx context.Context, o options, out io.Writer) error {
 	if o.docs == "" {
 		return nil
 	}
-	return harness.BenchmarkSection("rest", "bench-rest").Write(o.docs, all[len(all)-1].table())
+	return harness.BenchmarkSection("rest", "bench-rest").Write(o.docs, restComparison(all))
 }
 
 func (s *restSamples) measure(ctx context.Context, m *measurement) error {
@@ -84,16 +84,6 @@ func (s *restSamples) sample(ctx context.Context, m *measurement, firstRole int,
 		s.switches[role] = append(s.switches[role], used[host].SwitchesPerSecond)
 	}
 	return errors.Join(err, m.profile(ctx, active, idle))
-}
-
-func (s *restSamples) table() string {
-	var table strings.Builder
-	origin, _ := harness.Summarize(s.origin)
-	fmt.Fprint(&table, origin, "\n\n| process | CPU | context switches per second |\n|---|---|---|\n")
-	for role, name := range restRoles {
-		fmt.Fprintf(&table, "| %s | %.1f %% | %.0f |\n", name, median(s.cpu[role]), median(s.switches[role]))
-	}
-	return table.String()
 }
 
 func restComparison(all []restSamples) string {
