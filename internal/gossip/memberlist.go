@@ -221,7 +221,8 @@ func (g *Gossip) memberlistLog() io.Writer {
 		level, text, _ := strings.Cut(line, " ")
 		text = strings.TrimPrefix(text, "memberlist: ")
 		g.cfg.Log.Debug("Message from memberlist", "level", level, "text", text)
-		if level == "[ERR]" {
+		// A connection without a label has sent nothing, like an abandoned probe.
+		if level == "[ERR]" && !strings.HasPrefix(text, `discarding stream with unacceptable label ""`) {
 			g.cfg.Count(Fault)
 			g.warnings.warn("Gossip error: a peer is unreachable, belongs to another pool or uses another key", "last", text)
 		}

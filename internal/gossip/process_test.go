@@ -20,6 +20,11 @@ func TestProcessExistsWhilePortAcceptsConnections(t *testing.T) {
 		return prober.ProcessExists(ctx, node)
 	}
 	faults := target.faults()
+	abandoned, err := net.Dial("tcp", netip.AddrPortFrom(target.addr, s.port).String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = abandoned.Close()
 	for range 5 {
 		if !exists("lb-2") {
 			t.Fatal("a running director was not found")

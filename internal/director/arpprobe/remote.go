@@ -46,7 +46,13 @@ func (p *Prober) connect(ctx context.Context, peer peers.Peer) (replied *atomic.
 	return replied
 }
 
+// connectToGossip completes an attempt that has begun. Earlier versions warn of a connection that is closed without a label.
 func connectToGossip(ctx context.Context, to netip.AddrPort, pool string) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
 	if err == nil {
 		gossip.CloseProbe(conn, pool)
