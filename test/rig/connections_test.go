@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,19 +24,35 @@ import (
 
 var maxEntries = flag.Int("entries", 100_000, "the largest table of TestManyConnections, which measures each power of ten from 100,000")
 
-// flood sends one SYN or datagram each from the first count clients of 198.18.0.0/15.
+// firstPacket returns a SYN, a datagram or an INIT from a numbered client of 198.18.0.0/16 or 2001:db8::/32.
+func firstPacket(protocol byte, client int, to netip.AddrPort) []byte {
+	const length = 20
+	transport := map[byte][length]byte{
+		unix.IPPROTO_TCP:  {12: 0x50, 13: 0x02},
+		unix.IPPROTO_UDP:  {5: length},
+		unix.IPPROTO_SCTP: {12: 1, 15: 8},
+	}[protocol]
+	binary.BigEndian.PutUint16(transport[0:], uint16(1024+client>>16))
+	binary.BigEndian.PutUint16(transport[2:], to.Port())
+	header := []byte{0: 0x45, 8: 64, 9: protocol, 12: 198, 13: 18}
+	if to.Addr().Is6() {
+		header = []byte{0: 0x60, 5: length, 6: protocol, 7: 64, 8: 0x20, 9: 0x01, 10: 0x0d, 11: 0xb8, 21: 0}
+	}
+	header = binary.BigEndian.AppendUint16(header, uint16(client))
+	return slices.Concat(header, to.Addr().AsSlice(), transport[:])
+}
+
+// flood sends the firstPacket of count clients.
 func flood(t *testing.T, protocol byte, to netip.AddrPort, count int) {
 	t.Helper()
-	const ipHeader, transport = 20, 20
-	packet := [ipHeader + transport]byte{0: 0x45, 8: 64, 9: protocol, 12: 198, 13: 18, 25: transport, 32: 0x50, 33: 0x02}
-	copy(packet[16:], to.Addr().AsSlice())
-	binary.BigEndian.PutUint16(packet[22:], to.Port())
+	family, destination := unix.AF_INET6, unix.Sockaddr(&unix.SockaddrInet6{Addr: to.Addr().As16()})
+	if to.Addr().Is4() {
+		family, destination = unix.AF_INET, &unix.SockaddrInet4{Addr: to.Addr().As4()}
+	}
 	rigtest.Must(t, network.Do(network.Client, func() error {
-		fd, err := unix.Socket(unix.AF_INET, unix.SOCK_RAW, unix.IPPROTO_RAW)
+		fd, err := unix.Socket(family, unix.SOCK_RAW, unix.IPPROTO_RAW)
 		for client := 0; client < count && err == nil; client++ {
-			binary.BigEndian.PutUint16(packet[14:], uint16(client))
-			binary.BigEndian.PutUint16(packet[20:], uint16(1024+client>>16))
-			err = unix.Sendto(fd, packet[:], 0, &unix.SockaddrInet4{Addr: to.Addr().As4()})
+			err = unix.Sendto(fd, firstPacket(protocol, client, to), 0, destination)
 		}
 		return errors.Join(err, unix.Close(fd))
 	}))
@@ -93,6 +110,35 @@ func TestConnectionLimit(t *testing.T) {
 	p.Patch(t, limited, `{"spec":{"connectionLimit":null}}`)
 	awaitOutput(t, 10*time.Second, node.Name, "nft -t list ruleset", "limit-", false)
 	wantNoFailures(t, rigtest.Requests(t, address.String(), 10))
+}
+
+func TestConnectionLimitOfOtherProtocols(t *testing.T) {
+	rigtest.Long(t)
+	const rate, attempts = 50, 1000
+	p := pool{rigtest.New(t)}
+	node := p.AddDirector(t)
+	p.Serve(t, rigtest.Web("limited", webVIP, withUDP, func(spec *v1alpha1.VirtualServerSpec) {
+		spec.Addresses = append(spec.Addresses, webVIP6)
+		spec.RealServers = append(spec.RealServers, v1alpha1.RealServer{Address: "fd00:11::135"})
+		spec.Ports = append(spec.Ports, v1alpha1.Port{Name: "sctp", Port: 80, Protocol: v1alpha1.ProtocolSCTP})
+		spec.ConnectionLimit = &v1alpha1.ConnectionLimit{PerSecond: rate}
+	}))
+	entries := func() int { return sumOf(node.Director.Metrics(t), "lvs_director_ipvs_entries") }
+	for vip, protocols := range map[string][]byte{
+		webVIP:  {unix.IPPROTO_SCTP},
+		webVIP6: {unix.IPPROTO_TCP, unix.IPPROTO_UDP, unix.IPPROTO_SCTP},
+	} {
+		address := netip.MustParseAddrPort(rigtest.HTTP(vip))
+		for _, protocol := range protocols {
+			time.Sleep(2 * time.Second) // The burst is available again.
+			before := entries()
+			took := timed(func() { flood(t, protocol, address, attempts) })
+			time.Sleep(time.Second)
+			if added, limit := entries()-before, int(rate*(1+took.Seconds()))+1; added < rate || added > limit {
+				t.Errorf("protocol %d to %s: %d new entries, want %d to %d", protocol, vip, added, rate, limit)
+			}
+		}
+	}
 }
 
 func timed(work func()) time.Duration {

@@ -179,6 +179,12 @@ func TestFlowCacheSoak(t *testing.T) {
 	const connections = 100_000
 	s := newCacheSite(t, "")
 	rigtest.Must(t, network.Sysctl("", "net.netfilter.nf_conntrack_max=262144"))
+	// Entries of the first half must not expire during the second, or they would hide its growth.
+	s.PatchPool(t, `{"spec":{"ipvs":{"tcpTimeout":"2h"}}}`)
+	for _, node := range s.nodes {
+		const prefix = "net.netfilter.nf_conntrack_tcp_timeout_"
+		rigtest.Must(t, network.Sysctl(node.Name, prefix+"unacknowledged=3500", prefix+"max_retrans=3500"))
+	}
 	soak := func(firstPort int) (entries map[string]int, grownMiB int) {
 		before, began := kernelMiB(t), time.Now()
 		entries = s.endConnections(t, firstPort, connections/len(s.paths))

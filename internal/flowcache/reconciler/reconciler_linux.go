@@ -62,6 +62,8 @@ type Reconciler struct {
 	cache    *program.Cache
 	applied  flowcache.Desired
 	counters counters
+	// idle means that the last reconcile had nothing to cache.
+	idle bool
 }
 
 // New returns a Reconciler.
@@ -157,9 +159,13 @@ func (r *Reconciler) stop(ctx context.Context) {
 
 func (r *Reconciler) reconcile(ctx context.Context, desired flowcache.Desired) (status flowcache.Status, err error) {
 	if !desired.Caches(netstate.TCP) && !desired.Caches(netstate.UDP) {
-		r.stop(ctx)
+		if !r.idle {
+			r.stop(ctx)
+		}
+		r.idle = true
 		return status, r.counters.setServices(desired.Services)
 	}
+	r.idle = false
 	if r.cfg.Refusal != nil {
 		return status, r.cfg.Refusal
 	}
