@@ -63,8 +63,9 @@ type cluster struct {
 	siteChanged wakeup.Signal
 	// mayTakeOver makes the repairer verify the kernel.
 	mayTakeOver wakeup.Signal
-	// planner belongs to the most recently started manager.
-	planner atomic.Pointer[virtualserver.Planner]
+	// planner and nodeLeases belong to the most recently started manager.
+	planner    atomic.Pointer[virtualserver.Planner]
+	nodeLeases atomic.Pointer[directorcontroller.NodeLeases]
 }
 
 func newCluster(ctx context.Context, o options, k *kernel.Client, log *slog.Logger) (*cluster, error) {
@@ -109,6 +110,7 @@ func newCluster(ctx context.Context, o options, k *kernel.Client, log *slog.Logg
 		APIServerCheck:        controlplane.NewReadiness(api.Config),
 		ControlPlane:          o.controlPlane.Addr(),
 		Leases:                &c.leases,
+		NodeRenewedAt:         c.nodeRenewedAt,
 		StateDir:              o.stateDir,
 		ListDesired:           c.listDesired,
 		Changed:               func(key netstate.Key) { c.changed.Add(key) },
@@ -227,6 +229,7 @@ func (c *cluster) setup(mgr manager.Manager) error {
 		}
 	}
 	c.planner.Store(planner)
+	c.nodeLeases.Store(&directorcontroller.NodeLeases{Cache: mgr.GetClient(), Live: c.live})
 	c.siteChanged.Notify()
 	return mgr.Add(c.repairs.Events(mgr.GetClient(), recorder, &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: c.options.node}}))
 }
@@ -244,6 +247,14 @@ func (c *cluster) listDesired(ctx context.Context) (map[netstate.Key]struct{}, e
 		return nil, errors.New("nothing has been planned yet")
 	}
 	return planner.Confirm(ctx)
+}
+
+func (c *cluster) nodeRenewedAt(ctx context.Context, addr netip.Addr) (time.Time, error) {
+	leases := c.nodeLeases.Load()
+	if leases == nil {
+		return time.Time{}, errors.New("no node has been read yet")
+	}
+	return leases.RenewedAt(ctx, addr)
 }
 
 // forward turns the director's changes into controller events until ctx ends.

@@ -14,6 +14,10 @@ rules:
 - apiGroups: [""]
   resources: [namespaces, nodes]
   verbs: [get, list, watch]
+# A kubelet's renewals show that a node is alive although it has stopped answering probes.
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  verbs: [get]
 # Pods and endpoints that are real servers, in any namespace. They are watched only once a
 # VirtualServer has a podSelector or a serviceName.
 - apiGroups: [""]

@@ -78,6 +78,8 @@ type Config struct {
 	BGP routes.StartSpeaker
 	// Leases is a dedicated client for the Leases in the operator's Namespace.
 	Leases election.Leases
+	// NodeRenewedAt is witness.Config.RenewedAt.
+	NodeRenewedAt func(context.Context, netip.Addr) (time.Time, error)
 	// APIServerCheck runs the health checks of that type. It may be nil.
 	APIServerCheck health.Checker
 	// ControlPlane is the API server's VIP, or the zero Addr.

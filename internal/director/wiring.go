@@ -14,6 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/serverreach"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
+	"github.com/lvs-operator/lvs-operator/internal/director/witness"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
@@ -136,5 +137,6 @@ func (s *session) wireChecks() {
 		APIReachable: s.elections.APIReachable,
 		Publish:      s.gossip.Publish,
 	})
+	s.witnesses = witness.New(witness.Config{Peers: s.gossip.View, Publish: s.gossip.Publish, RenewedAt: cfg.NodeRenewedAt})
 	s.candidacy = &candidacy{env: s.env, plans: s.director.Plans, answeringPeer: s.elections.AnsweringPeer}
 }

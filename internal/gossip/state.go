@@ -40,18 +40,21 @@ type State struct {
 	Reaches []Reach
 	// Unserved lists the VIPs for which it reaches no real server: sorted and at most MaxUnserved. Nil means
 	// that it may be unable to serve any VIP, as from earlier versions.
-	Unserved []VIPHash
+	Unserved []AddressHash
+	// SilentHosts lists the hosts that have stopped answering its probes, and AnsweringHosts the SilentHosts
+	// of its peers that answer it. Each has at most MaxHosts entries.
+	SilentHosts, AnsweringHosts []AddressHash
 }
 
-// VIPHash identifies a VIP by its upper 31 bits. The lowest is the flag Unresponsive.
-type VIPHash uint32
+// AddressHash identifies an address by its upper 31 bits. The lowest is the flag Unresponsive.
+type AddressHash uint32
 
 // Unresponsive marks a VIP with a server that is neighbor.Unresponsive.
-const Unresponsive VIPHash = 1
+const Unresponsive AddressHash = 1
 
 // HashOf is part of the protocol, and must not change between versions.
-func HashOf(vip netip.Addr) VIPHash {
-	return VIPHash(crc32.ChecksumIEEE(vip.AsSlice())) &^ Unresponsive
+func HashOf(addr netip.Addr) AddressHash {
+	return AddressHash(crc32.ChecksumIEEE(addr.AsSlice())) &^ Unresponsive
 }
 
 // Reach is the result of a check whether a director accepts client traffic for its VIPs.
@@ -82,10 +85,11 @@ func (s State) equal(t State) bool {
 	return s.Node == t.Node && s.Instance == t.Instance && s.MAC == t.MAC && s.Candidacy == t.Candidacy &&
 		s.APIReachable == t.APIReachable && slices.Equal(s.Claims, t.Claims) && s.Retractions == t.Retractions &&
 		(s.Directors == nil) == (t.Directors == nil) && slices.Equal(s.Directors, t.Directors) && slices.Equal(s.Reaches, t.Reaches) &&
-		(s.Unserved == nil) == (t.Unserved == nil) && slices.Equal(s.Unserved, t.Unserved)
+		(s.Unserved == nil) == (t.Unserved == nil) && slices.Equal(s.Unserved, t.Unserved) &&
+		slices.Equal(s.SilentHosts, t.SilentHosts) && slices.Equal(s.AnsweringHosts, t.AnsweringHosts)
 }
 
-// Limits of a message. A state at all limits except MaxReaches and MaxUnserved fits into one packet.
+// Limits of a message. A state at all limits except MaxReaches, MaxUnserved and MaxHosts fits into one packet.
 const (
 	// MaxGroups bounds Claim.Group, which counts from 0.
 	MaxGroups = 32
@@ -95,9 +99,11 @@ const (
 	MaxReaches = 8
 	// MaxUnserved bounds State.Unserved.
 	MaxUnserved = 128
-	maxName     = 253
-	maxMAC      = 64
-	maxBytes    = 1280
+	// MaxHosts bounds State.SilentHosts and State.AnsweringHosts.
+	MaxHosts = 32
+	maxName  = 253
+	maxMAC   = 64
+	maxBytes = 1280
 	// maxInterval is the longest time between two messages of a director.
 	maxInterval = 5 * time.Second
 )
@@ -150,7 +156,9 @@ const (
 	fieldDirectors   protowire.Number = 13 // 6 bytes each
 	fieldReaches     protowire.Number = 14 // a MAC address and a flags byte each
 	fieldRetractions protowire.Number = 15
-	fieldUnserved    protowire.Number = 16 // 4 bytes each
+	fieldUnserved    protowire.Number = 16 // 4 bytes each, as in the next two
+	fieldSilent      protowire.Number = 17
+	fieldAnswering   protowire.Number = 18
 	claimGroup       protowire.Number = 1
 	claimEpoch       protowire.Number = 2
 	claimFlags       protowire.Number = 3
@@ -192,13 +200,23 @@ func encodeState(m stateMessage) ([]byte, error) {
 		buf = appendIfItFits(buf, fieldReaches, all)
 	}
 	if m.Unserved != nil {
-		var all []byte
-		for _, hash := range m.Unserved {
-			all = binary.BigEndian.AppendUint32(all, uint32(hash))
-		}
-		buf = appendIfItFits(buf, fieldUnserved, all)
+		buf = appendHashes(buf, fieldUnserved, m.Unserved)
+	}
+	if len(m.SilentHosts) > 0 {
+		buf = appendHashes(buf, fieldSilent, m.SilentHosts)
+	}
+	if len(m.AnsweringHosts) > 0 {
+		buf = appendHashes(buf, fieldAnswering, m.AnsweringHosts)
 	}
 	return buf, nil
+}
+
+func appendHashes(buf []byte, field protowire.Number, hashes []AddressHash) []byte {
+	var all []byte
+	for _, hash := range hashes {
+		all = binary.BigEndian.AppendUint32(all, uint32(hash))
+	}
+	return appendIfItFits(buf, field, all)
 }
 
 // appendIfItFits appends an optional field. It only fails to fit beside very long names or many claims.
@@ -268,7 +286,11 @@ func decodeState(buf []byte) (stateMessage, error) {
 		case fieldReaches:
 			m.Reaches, err = v.reaches()
 		case fieldUnserved:
-			m.Unserved, err = v.vipHashes()
+			m.Unserved, err = v.hashes()
+		case fieldSilent:
+			m.SilentHosts, err = v.hashes()
+		case fieldAnswering:
+			m.AnsweringHosts, err = v.hashes()
 		default: // Added by a later version.
 		}
 		return err
@@ -294,6 +316,8 @@ func (m stateMessage) validate() error {
 		return errors.New("invalid MAC address")
 	case len(m.Unserved) > MaxUnserved || !slices.IsSorted(m.Unserved):
 		return errors.New("unserved VIPs are unsorted or too many")
+	case len(m.SilentHosts) > MaxHosts || len(m.AnsweringHosts) > MaxHosts:
+		return errors.New("too many hosts")
 	case m.Sequence.Started <= 0 || m.Sequence.Number == 0:
 		return errors.New("missing sequence number")
 	case m.Interval < time.Millisecond || m.Interval > maxInterval:

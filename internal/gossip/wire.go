@@ -185,14 +185,14 @@ func (v value) reaches() ([]Reach, error) {
 	return all, nil
 }
 
-func (v value) vipHashes() ([]VIPHash, error) {
+func (v value) hashes() ([]AddressHash, error) {
 	const size = 4
 	if v.wireType != protowire.BytesType || len(v.bytes)%size != 0 {
-		return nil, errors.New("invalid list of VIPs")
+		return nil, errors.New("invalid list of addresses")
 	}
-	all := []VIPHash{}
+	all := []AddressHash{}
 	for part := range slices.Chunk(v.bytes, size) {
-		all = append(all, VIPHash(binary.BigEndian.Uint32(part)))
+		all = append(all, AddressHash(binary.BigEndian.Uint32(part)))
 	}
 	return all, nil
 }

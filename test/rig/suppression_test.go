@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -176,5 +178,49 @@ func TestWorkersBehindARPSuppression(t *testing.T) {
 		if status := p.VirtualServer(t, "web").Status; meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionReady) {
 			t.Errorf("the VirtualServer is Ready, although its nodes may be dead: %+v", status)
 		}
+	})
+}
+
+// TestSilentWorkerThatLives blocks the probes of one worker, but not its clients.
+func TestSilentWorkerThatLives(t *testing.T) {
+	rigtest.Long(t)
+	p := pool{rigtest.NewEmpty(t)}
+	p.suppressARP(t)
+	director := p.AddDirector(t)
+	labels := map[string]string{"app": "web"}
+	for i := range 2 {
+		worker := p.AddNode(t, network.Worker(i+1), nil)
+		worker.Agent.Start(t)
+		worker.AddDualStackPod(t, "pod-"+worker.Name, labels)
+	}
+	p.Create(t, rigtest.Web("web", webVIP, func(spec *v1alpha1.VirtualServerSpec) {
+		spec.RealServers = nil
+		spec.HealthChecks = nil
+		spec.PodSelector = &metav1.LabelSelector{MatchLabels: labels}
+	}))
+	p.AwaitReady(t, "web")
+	p.AddDirector(t)
+	silence := func(t *testing.T, rule string) {
+		p.settle(t)
+		director.AwaitRealServers(t, webVIP, 2)
+		addTable(t, "worker1", "firewall", rule)
+		director.AwaitRealServers(t, webVIP, 1)
+	}
+	t.Run("it answers the other director", func(t *testing.T) {
+		silence(t, `type filter hook prerouting priority -400; ip saddr 192.168.11.21 drop`)
+		director.AwaitRealServers(t, webVIP, 2)
+		wantAnswers(t, rigtest.HTTP(webVIP), map[string]int{"pod-worker1": 3, "pod-worker2": 3})
+	})
+	t.Run("its kubelet renews its Lease", func(t *testing.T) {
+		lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: corev1.NamespaceNodeLease, Name: "worker1"}}
+		lease.Spec.RenewTime = new(metav1.NowMicro())
+		p.Create(t, lease)
+		silence(t, dropDirectors)
+		time.Sleep(5 * time.Second)
+		wantAnswers(t, rigtest.HTTP(webVIP), map[string]int{"pod-worker2": 6})
+		lease.Spec.RenewTime = new(metav1.NowMicro())
+		rigtest.Must(t, p.API.Update(t.Context(), lease))
+		director.AwaitRealServers(t, webVIP, 2)
+		wantAnswers(t, rigtest.HTTP(webVIP), map[string]int{"pod-worker1": 3, "pod-worker2": 3})
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"sync/atomic"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/witness"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
@@ -29,6 +30,8 @@ type Link struct {
 	Network Network
 	// Delivers may be nil.
 	Delivers DeliveryProbe
+	// Witness is witness.Tracker.Observe. It may be nil.
+	Witness func(netip.Addr, witness.Reply) (alive bool)
 	// Origin returns the source for connections, and whether the link is ready.
 	Origin func() (reachability.Prober, bool)
 	// Connect connects to services on another host the way a client on the link does.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/witness"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 )
@@ -36,6 +37,22 @@ func (c nodeCheck) Check(_ context.Context, target health.Target) (health.Feedba
 		return health.Feedback{}, errNoLink
 	}
 	presence := link.Network.Presence(target.Addr)
+	feedback, err := c.probe(link, target, presence)
+	reply := witness.Inconclusive
+	switch n := c.nodes.get(target); {
+	case errors.Is(err, errOnlyResolves):
+		reply = witness.Silent
+	case presence == neighbor.Alive, err == nil && n.answers && n.unanswered == 0:
+		reply = witness.Answers
+	}
+	if link.Witness != nil && link.Witness(target.Addr, reply) {
+		return health.Feedback{}, nil
+	}
+	return feedback, err
+}
+
+// probe returns the result by this director's own evidence.
+func (c nodeCheck) probe(link *Link, target health.Target, presence neighbor.Presence) (health.Feedback, error) {
 	switch presence {
 	case neighbor.Unknown:
 		return health.Feedback{}, fmt.Errorf("%w: it has not answered yet", health.ErrInconclusive)

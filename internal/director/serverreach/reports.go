@@ -11,7 +11,7 @@ import (
 // report is a peer's gossip.State.Unserved.
 type report struct {
 	node     string
-	unserved []gossip.VIPHash
+	unserved []gossip.AddressHash
 }
 
 type reports []report
@@ -28,7 +28,7 @@ func reportsOf(view gossip.View, apiReachable bool) (all reports) {
 	return all
 }
 
-func (r report) lists(hash gossip.VIPHash) bool {
+func (r report) lists(hash gossip.AddressHash) bool {
 	_, found := slices.BinarySearch(r.unserved, hash)
 	return found
 }
@@ -42,11 +42,11 @@ func (all reports) unresponsive(vip netip.Addr) bool {
 }
 
 // encode returns gossip.State.Unserved. A nil map means that nothing is known.
-func encode(unserved map[netip.Addr]neighbor.Presence) []gossip.VIPHash {
+func encode(unserved map[netip.Addr]neighbor.Presence) []gossip.AddressHash {
 	if unserved == nil || len(unserved) > gossip.MaxUnserved {
 		return nil
 	}
-	list := []gossip.VIPHash{}
+	list := []gossip.AddressHash{}
 	for vip, presence := range unserved {
 		hash := gossip.HashOf(vip)
 		if presence == neighbor.Unresponsive {
