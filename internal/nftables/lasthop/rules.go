@@ -69,7 +69,7 @@ func delivery(noReset bool) []nft.Chain {
 // afterDNAT separates the packets that got a pod from those that are still for a VIP.
 func afterDNAT(noReset bool) []nft.Chain {
 	// The guard must ignore packets that were translated to a pod.
-	clearTag := nft.NewRule("clear the tag after DNAT", nft.IsTagged(), nft.IsDNATed(), nft.ClearTag())
+	const clearTag = "clear the tag after DNAT"
 	in := afterDNATChain.In(podsTable(),
 		nft.NewRule("translated", nft.IsDNATed(), translatedChain.Goto()),
 		nft.NewRule("from a client to this node's IPVS", nft.IsUntracked(), nft.Not(nft.IsTagged()), nft.Accept()),
@@ -81,10 +81,12 @@ func afterDNAT(noReset bool) []nft.Chain {
 	}
 	return []nft.Chain{
 		in,
-		translatedChain.In(podsTable(), clearTag, nft.NewRule("handshakes", nft.IsTCPWithSYN(), handshakes.Chain.Goto())),
+		translatedChain.In(podsTable(),
+			nft.NewRule(clearTag, nft.IsTagged(), nft.ClearTag()),
+			nft.NewRule("handshakes", nft.IsTCPWithSYN(), handshakes.Chain.Goto())),
 		untranslated,
 		handshakes.Placeholder(podsTable()),
-		afterDNATOutChain.In(podsTable(), clearTag),
+		afterDNATOutChain.In(podsTable(), nft.NewRule(clearTag, nft.IsTagged(), nft.IsDNATed(), nft.ClearTag())),
 	}
 }
 
