@@ -117,11 +117,12 @@ func TestConnectionLimitOfOtherProtocols(t *testing.T) {
 	const rate, attempts = 50, 1000
 	p := pool{rigtest.New(t)}
 	node := p.AddDirector(t)
-	p.Serve(t, rigtest.Web("limited", webVIP, withUDP, func(spec *v1alpha1.VirtualServerSpec) {
-		spec.Addresses = append(spec.Addresses, webVIP6)
-		spec.RealServers = append(spec.RealServers, v1alpha1.RealServer{Address: "fd00:11::135"})
+	limit := func(spec *v1alpha1.VirtualServerSpec) {
 		spec.Ports = append(spec.Ports, v1alpha1.Port{Name: "sctp", Port: 80, Protocol: v1alpha1.ProtocolSCTP})
 		spec.ConnectionLimit = &v1alpha1.ConnectionLimit{PerSecond: rate}
+	}
+	p.Serve(t, rigtest.Web("sctp", webVIP, limit), rigtest.Web("ipv6", webVIP6, withUDP, limit, func(spec *v1alpha1.VirtualServerSpec) {
+		spec.RealServers = []v1alpha1.RealServer{{Address: "fd00:11::135"}}
 	}))
 	entries := func() int { return sumOf(node.Director.Metrics(t), "lvs_director_ipvs_entries") }
 	for vip, protocols := range map[string][]byte{
@@ -134,8 +135,8 @@ func TestConnectionLimitOfOtherProtocols(t *testing.T) {
 			before := entries()
 			took := timed(func() { flood(t, protocol, address, attempts) })
 			time.Sleep(time.Second)
-			if added, limit := entries()-before, int(rate*(1+took.Seconds()))+1; added < rate || added > limit {
-				t.Errorf("protocol %d to %s: %d new entries, want %d to %d", protocol, vip, added, rate, limit)
+			if added, allowed := entries()-before, int(rate*(1+took.Seconds()))+1; added < rate || added > allowed {
+				t.Errorf("protocol %d to %s: %d new entries, want %d to %d", protocol, vip, added, rate, allowed)
 			}
 		}
 	}
