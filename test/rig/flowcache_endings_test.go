@@ -133,7 +133,9 @@ func (s *cacheSite) entries(t *testing.T, firstPort, count int) map[string]int {
 			return err
 		}))
 	}
-	for line := range strings.Lines(rigtest.Sh(t, s.active.Name, "grep -E '^TCP [^ ]*(0B0A|:0010) ' /proc/net/ip_vs_conn")) {
+	// A read skips and repeats entries while others change, so this merges two.
+	const list = `cat /proc/net/ip_vs_conn /proc/net/ip_vs_conn | awk '/^TCP [^ ]*(0B0A|:0010) / && !seen[$2 $3 $4]++'`
+	for line := range strings.Lines(rigtest.Sh(t, s.active.Name, list)) {
 		fields := strings.Fields(line)
 		port, _ := strconv.ParseUint(fields[2], 16, 16)
 		add(int(port), "IPVS", fields[3], fields[7])
@@ -174,6 +176,9 @@ func kernelMiB(t *testing.T) int {
 	return used >> 10
 }
 
+const slabGrowth = `awk 'NR == FNR {used[$1] = $2; all[$1] = $3; next}
+	{print int(($2 - used[$1]) * $4 / 1024), int(($3 - all[$1]) * $4 / 1024), $1}' /tmp/slabinfo /proc/slabinfo | sort -rn | head -8`
+
 func TestFlowCacheSoak(t *testing.T) {
 	rigtest.Long(t)
 	const connections = 100_000
@@ -187,9 +192,11 @@ func TestFlowCacheSoak(t *testing.T) {
 	}
 	soak := func(firstPort int) (entries map[string]int, grownMiB int) {
 		before, began := kernelMiB(t), time.Now()
+		rigtest.Sh(t, "", "cp /proc/slabinfo /tmp/slabinfo")
 		entries = s.endConnections(t, firstPort, connections/len(s.paths))
 		grownMiB = kernelMiB(t) - before
 		t.Logf("%s later, the kernel's memory has grown by %d MiB; entries: %v", time.Since(began), grownMiB, entries)
+		t.Log("the slabs that have grown most, with their used and allocated KiB:\n" + rigtest.Sh(t, "", slabGrowth))
 		return entries, grownMiB
 	}
 	want, without := soak(controlPorts)
