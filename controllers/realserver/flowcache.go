@@ -24,6 +24,7 @@ type FlowCache interface {
 // count, so that a tenant cannot affect the addresses of others.
 func desiredFlowCache(in *inputs, applied nodeplan.Plan) flowcache.Desired {
 	desired := flowcache.Desired{Services: map[flowcache.Service]bool{}, Pods: map[netip.Addr]bool{}, Addresses: in.addresses}
+	desired.Uninstalled = in.poolsRemoved
 	for endpoint := range applied.Endpoints {
 		if endpoint.Service.Protocol == netstate.UDP {
 			desired.Pods[endpoint.Addr] = false

@@ -43,6 +43,8 @@ type inputs struct {
 	capabilities []v1alpha1.Capability
 	// snapshots is the result of buildSnapshots.
 	snapshots []plan.Snapshot
+	// poolsRemoved means that no pool is left, as at the end of an uninstallation.
+	poolsRemoved bool
 }
 
 // read fills in the API objects. If reader holds pods of other nodes, podFilter must exclude them.
@@ -98,6 +100,7 @@ func (in *inputs) dropRemovedPools(ctx context.Context) {
 			in.cluster.Delete(ctx, pool)
 		}
 	}
+	in.poolsRemoved = len(in.cluster.Pools()) == 0
 }
 
 // dead reports whether the active director of the pool has declared this director dead.

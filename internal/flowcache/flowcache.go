@@ -33,6 +33,8 @@ type Desired struct {
 	Pods map[netip.Addr]bool
 	// Addresses are the node's own.
 	Addresses []netip.Prefix
+	// Uninstalled means that no pool is left, so the qdiscs must go too.
+	Uninstalled bool
 }
 
 // Caches reports whether any service with the protocol may be cached.

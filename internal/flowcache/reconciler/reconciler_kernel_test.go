@@ -43,7 +43,8 @@ func TestConnectionSurvivesTheLifeCycle(t *testing.T) {
 		if !s.hasQdisc() {
 			t.Error("the last service took the qdisc with it, which drops queued packets")
 		}
-		s.must(s.node.Do(func() error { return s.Remove(t.Context()) }))
+		s.want.Uninstalled = true
+		s.sync("")
 		if s.hasQdisc() {
 			t.Error("a qdisc remains")
 		}

@@ -76,7 +76,8 @@ func New(cfg Config) *Reconciler {
 // SetDesired does not block. The caller must not modify the state afterward.
 func (r *Reconciler) SetDesired(desired flowcache.Desired) {
 	before := r.desired.Swap(&desired)
-	if before == nil || !maps.Equal(before.Services, desired.Services) || !maps.Equal(before.Pods, desired.Pods) {
+	same := before != nil && maps.Equal(before.Services, desired.Services) && maps.Equal(before.Pods, desired.Pods)
+	if !same || before.Uninstalled != desired.Uninstalled {
 		r.wake.Notify()
 	}
 }
@@ -133,7 +134,7 @@ func (r *Reconciler) collect(ctx context.Context) {
 	r.warn(errors.Join(err, r.counters.add(ctx, added, r.applied.Addresses)))
 }
 
-// Remove deletes the qdiscs and the counters, which Run leaves for the next process. Run must have returned.
+// Remove deletes the qdiscs and the counters, which Run leaves for the next process. It must not run beside Run.
 func (r *Reconciler) Remove(context.Context) error {
 	if err := r.removeExcept(nil); err != nil {
 		return err
@@ -163,6 +164,10 @@ func (r *Reconciler) reconcile(ctx context.Context, desired flowcache.Desired) (
 			r.stop(ctx)
 		}
 		r.idle = true
+		if desired.Uninstalled {
+			// The agent cannot decide this when it exits, because Helm has deleted its permissions by then.
+			return status, r.Remove(ctx)
+		}
 		return status, r.counters.setServices(desired.Services)
 	}
 	r.idle = false
