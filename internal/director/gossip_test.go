@@ -177,7 +177,7 @@ func TestGossipRunsOnAnnouncementInterface(t *testing.T) {
 		want.Peers = []gossip.Peer{{Node: "lb-2", Addr: peerAddr}, {Node: "lb-3"}, {Node: "lb-4"}}
 		want.State.Candidate, want.State.Cordoned, want.State.Excluded, want.State.Priority = true, true, true, 7
 		want.State.Directors = []gossip.MAC{}
-		want.State.Unserved = []gossip.AddressHash{}
+		want.State.Servers.Unserved = []gossip.AddressHash{}
 		want.State.Claims = []gossip.Claim{{Group: 0, Epoch: 1, Confirmed: true}}
 		w.expect(t, "active", want)
 		if w.starts != 1 {

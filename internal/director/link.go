@@ -77,7 +77,7 @@ func (s *session) newLink(name string) (link, error) {
 	}
 	l.checks = &checks.Link{
 		Network: l.network, Delivers: s.director.cfg.Network.Delivers, Connect: s.director.cfg.Network.Connect, Firewall: s.firewall.FindChain,
-		Witness: s.witnesses.Observe,
+		Witness: s.links.witnesses.Observe,
 		Origin:  func() (reachability.Prober, bool) { return selfcheck.Origin(s.env, name) },
 	}
 	return l, nil

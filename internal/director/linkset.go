@@ -13,6 +13,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/director/witness"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
@@ -25,6 +26,8 @@ type linkSet struct {
 	current atomic.Pointer[[]link]
 	// outdated is notified when the pool or the node's networks may have changed.
 	outdated wakeup.Signal
+	// witnesses is shared by the checks of all links.
+	witnesses *witness.Tracker
 	// ping is Network.Ping.
 	ping func(ctx context.Context, index int, targets []netip.Addr) map[netip.Addr]bool
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/serverreach"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
-	"github.com/lvs-operator/lvs-operator/internal/director/witness"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/liveness"
@@ -45,7 +44,6 @@ type session struct {
 	connSync  *handoff.ConnSync
 	health    *peerhealth.Exchange
 	servers   *serverreach.Monitor
-	witnesses *witness.Tracker
 	firewall  *selfcheck.Checker
 	links     *linkSet
 	// evaluate triggers evaluateLoop, and relink restarts runLinks.
@@ -70,7 +68,7 @@ func (s *session) run(ctx context.Context) (handedOver bool) {
 	wg.Go(func() { s.gossip.Run(running) })
 	wg.Go(func() { wakeup.Restart(running, s.relink, s.runLinks) })
 	wg.Go(func() { s.routes.Run(running) })
-	wg.Go(func() { s.witnesses.Run(running) })
+	wg.Go(func() { s.links.witnesses.Run(running) })
 
 	<-ctx.Done()
 	drained := make(chan bool, 1)
@@ -125,7 +123,7 @@ func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 	for {
 		s.updateFaults()
 		result, changed := s.candidacy.evaluate()
-		s.witnesses.Sync()
+		s.links.witnesses.Sync()
 		servers := s.servers.Sync()
 		s.director.metrics.cutOff.Set(float64(len(servers.CutOff)))
 		own := election.Candidacy{Candidate: result.waiting == Waiting{}, Cold: s.connSync.Status().Cold}

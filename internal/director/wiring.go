@@ -137,6 +137,6 @@ func (s *session) wireChecks() {
 		APIReachable: s.elections.APIReachable,
 		Publish:      s.gossip.Publish,
 	})
-	s.witnesses = witness.New(witness.Config{Peers: s.gossip.View, Publish: s.gossip.Publish, RenewedAt: cfg.NodeRenewedAt})
+	s.links.witnesses = witness.New(witness.Config{Peers: s.gossip.View, Publish: s.gossip.Publish, RenewedAt: cfg.NodeRenewedAt})
 	s.candidacy = &candidacy{env: s.env, plans: s.director.Plans, answeringPeer: s.elections.AnsweringPeer}
 }

@@ -38,6 +38,11 @@ type State struct {
 	// Reaches lists the results of its reachability checks of peers: sorted by MAC address, unique
 	// and at most MaxReaches.
 	Reaches []Reach
+	Servers Servers
+}
+
+// Servers are the results of a director's probes of real servers.
+type Servers struct {
 	// Unserved lists the VIPs for which it reaches no real server: sorted and at most MaxUnserved. Nil means
 	// that it may be unable to serve any VIP, as from earlier versions.
 	Unserved []AddressHash
@@ -85,7 +90,11 @@ func (s State) equal(t State) bool {
 	return s.Node == t.Node && s.Instance == t.Instance && s.MAC == t.MAC && s.Candidacy == t.Candidacy &&
 		s.APIReachable == t.APIReachable && slices.Equal(s.Claims, t.Claims) && s.Retractions == t.Retractions &&
 		(s.Directors == nil) == (t.Directors == nil) && slices.Equal(s.Directors, t.Directors) && slices.Equal(s.Reaches, t.Reaches) &&
-		(s.Unserved == nil) == (t.Unserved == nil) && slices.Equal(s.Unserved, t.Unserved) &&
+		s.Servers.equal(t.Servers)
+}
+
+func (s Servers) equal(t Servers) bool {
+	return (s.Unserved == nil) == (t.Unserved == nil) && slices.Equal(s.Unserved, t.Unserved) &&
 		slices.Equal(s.SilentHosts, t.SilentHosts) && slices.Equal(s.AnsweringHosts, t.AnsweringHosts)
 }
 
@@ -97,9 +106,9 @@ const (
 	MaxDirectors = 24
 	// MaxReaches bounds State.Reaches.
 	MaxReaches = 8
-	// MaxUnserved bounds State.Unserved.
+	// MaxUnserved bounds Servers.Unserved.
 	MaxUnserved = 128
-	// MaxHosts bounds State.SilentHosts and State.AnsweringHosts.
+	// MaxHosts bounds Servers.SilentHosts and Servers.AnsweringHosts.
 	MaxHosts = 32
 	maxName  = 253
 	maxMAC   = 64
@@ -199,14 +208,14 @@ func encodeState(m stateMessage) ([]byte, error) {
 		}
 		buf = appendIfItFits(buf, fieldReaches, all)
 	}
-	if m.Unserved != nil {
-		buf = appendHashes(buf, fieldUnserved, m.Unserved)
+	if m.Servers.Unserved != nil {
+		buf = appendHashes(buf, fieldUnserved, m.Servers.Unserved)
 	}
-	if len(m.SilentHosts) > 0 {
-		buf = appendHashes(buf, fieldSilent, m.SilentHosts)
+	if len(m.Servers.SilentHosts) > 0 {
+		buf = appendHashes(buf, fieldSilent, m.Servers.SilentHosts)
 	}
-	if len(m.AnsweringHosts) > 0 {
-		buf = appendHashes(buf, fieldAnswering, m.AnsweringHosts)
+	if len(m.Servers.AnsweringHosts) > 0 {
+		buf = appendHashes(buf, fieldAnswering, m.Servers.AnsweringHosts)
 	}
 	return buf, nil
 }
@@ -286,11 +295,11 @@ func decodeState(buf []byte) (stateMessage, error) {
 		case fieldReaches:
 			m.Reaches, err = v.reaches()
 		case fieldUnserved:
-			m.Unserved, err = v.hashes()
+			m.Servers.Unserved, err = v.hashes()
 		case fieldSilent:
-			m.SilentHosts, err = v.hashes()
+			m.Servers.SilentHosts, err = v.hashes()
 		case fieldAnswering:
-			m.AnsweringHosts, err = v.hashes()
+			m.Servers.AnsweringHosts, err = v.hashes()
 		default: // Added by a later version.
 		}
 		return err
@@ -314,9 +323,9 @@ func (m stateMessage) validate() error {
 		return errors.New("invalid instance name")
 	case len(m.MAC) > maxMAC || !utf8.ValidString(m.MAC):
 		return errors.New("invalid MAC address")
-	case len(m.Unserved) > MaxUnserved || !slices.IsSorted(m.Unserved):
+	case len(m.Servers.Unserved) > MaxUnserved || !slices.IsSorted(m.Servers.Unserved):
 		return errors.New("unserved VIPs are unsorted or too many")
-	case len(m.SilentHosts) > MaxHosts || len(m.AnsweringHosts) > MaxHosts:
+	case len(m.Servers.SilentHosts) > MaxHosts || len(m.Servers.AnsweringHosts) > MaxHosts:
 		return errors.New("too many hosts")
 	case m.Sequence.Started <= 0 || m.Sequence.Number == 0:
 		return errors.New("missing sequence number")

@@ -255,12 +255,12 @@ func FuzzDecode(f *testing.F) {
 func TestUnservedKeepsUnknownApartFromEmpty(t *testing.T) {
 	for _, want := range [][]AddressHash{nil, {}, {2, 1 << 31}} {
 		m := example()
-		m.Unserved = want
-		m.SilentHosts = []AddressHash{4}
-		m.AnsweringHosts = []AddressHash{6, 8}
+		m.Servers.Unserved = want
+		m.Servers.SilentHosts = []AddressHash{4}
+		m.Servers.AnsweringHosts = []AddressHash{6, 8}
 		encoded, encodeErr := encodeState(m)
 		got, err := decodeState(encoded)
-		if err := errors.Join(encodeErr, err); err != nil || !cmp.Equal(got.Unserved, want) || !got.equal(m.State) {
+		if err := errors.Join(encodeErr, err); err != nil || !cmp.Equal(got.Servers.Unserved, want) || !got.equal(m.State) {
 			t.Errorf("got %#v and %v, want %#v", got.State, err, m.State)
 		}
 	}

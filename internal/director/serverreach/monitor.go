@@ -85,7 +85,7 @@ func (m *Monitor) Sync() Result {
 		unserved = m.unserved(peers)
 	}
 	list := encode(unserved)
-	m.cfg.Publish(func(s *gossip.State) { s.Unserved = list })
+	m.cfg.Publish(func(s *gossip.State) { s.Servers.Unserved = list })
 	next := Result{CutOff: m.cutOff(unserved, peers, now)}
 	if len(next.CutOff) > 0 {
 		m.heldUntil = now.Add(holdDown)

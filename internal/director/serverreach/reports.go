@@ -8,7 +8,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 )
 
-// report is a peer's gossip.State.Unserved.
+// report is a peer's gossip.Servers.Unserved.
 type report struct {
 	node     string
 	unserved []gossip.AddressHash
@@ -21,8 +21,8 @@ func reportsOf(view gossip.View, apiReachable bool) (all reports) {
 	for _, m := range view.Members {
 		// A peer without the API server may lack a VIP altogether.
 		current := m.State.APIReachable || !apiReachable
-		if m.Liveness.Heard() && !m.Relayed && m.State.Candidate && m.State.Unserved != nil && current {
-			all = append(all, report{m.Node, m.State.Unserved})
+		if m.Liveness.Heard() && !m.Relayed && m.State.Candidate && m.State.Servers.Unserved != nil && current {
+			all = append(all, report{m.Node, m.State.Servers.Unserved})
 		}
 	}
 	return all
@@ -41,7 +41,7 @@ func (all reports) unresponsive(vip netip.Addr) bool {
 	return slices.ContainsFunc(all, func(r report) bool { return r.lists(gossip.HashOf(vip) | gossip.Unresponsive) })
 }
 
-// encode returns gossip.State.Unserved. A nil map means that nothing is known.
+// encode returns gossip.Servers.Unserved. A nil map means that nothing is known.
 func encode(unserved map[netip.Addr]neighbor.Presence) []gossip.AddressHash {
 	if unserved == nil || len(unserved) > gossip.MaxUnserved {
 		return nil

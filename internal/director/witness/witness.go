@@ -99,7 +99,7 @@ func (t *Tracker) record(addr netip.Addr, reply Reply, now time.Time) host {
 
 func (t *Tracker) answersPeer(addr netip.Addr) bool {
 	return slices.ContainsFunc(t.peers(), func(m gossip.Member) bool {
-		return slices.Contains(m.State.AnsweringHosts, gossip.HashOf(addr))
+		return slices.Contains(m.State.Servers.AnsweringHosts, gossip.HashOf(addr))
 	})
 }
 
@@ -131,7 +131,7 @@ func (t *Tracker) with(reply Reply) (addrs []netip.Addr) {
 func (t *Tracker) Sync() {
 	var questioned, silent, answering []gossip.AddressHash
 	for _, m := range t.peers() {
-		questioned = append(questioned, m.State.SilentHosts...)
+		questioned = append(questioned, m.State.Servers.SilentHosts...)
 	}
 	for _, addr := range t.with(Silent) {
 		silent = append(silent, gossip.HashOf(addr))
@@ -144,8 +144,8 @@ func (t *Tracker) Sync() {
 		}
 	}
 	t.cfg.Publish(func(s *gossip.State) {
-		s.SilentHosts = lowest(silent)
-		s.AnsweringHosts = lowest(answering)
+		s.Servers.SilentHosts = lowest(silent)
+		s.Servers.AnsweringHosts = lowest(answering)
 	})
 }
 
