@@ -27,32 +27,54 @@ func runCommand(ctx context.Context, o options, stderr io.Writer) error {
 	return withHost(ctx, o, func(host hostKernel) error {
 		dir := realserver.StateDir(o.stateDir)
 		reconciler := realserver.Reconciler{Host: host, VIPs: o.vips, Interval: o.interval, Log: log}
-		if err := reconciler.SetUp(ctx); err != nil {
+		tunnel := route.HostTunnel{End: host.tunnel, VIPs: o.vips, From: o.tunnelFrom}
+		if err := setUpVIPs(ctx, o, host, &reconciler); err != nil {
 			return err
 		}
-		tunnel := route.HostTunnel{End: host.tunnel, VIPs: o.vips, From: o.tunnelFrom}
 		if err := setUpTunnel(ctx, dir, tunnel); err != nil {
 			return errors.Join(err, restore(ctx, dir, host))
 		}
-		if err := dir.SaveVIPs(o.vips); err != nil {
+		if err := errors.Join(pruneLocalClients(ctx, host, o.forwarded), dir.SaveVIPs(o.vips)); err != nil {
 			return errors.Join(err, restore(ctx, dir, host))
 		}
 		log.Info("Configured this host as a real server", "vips", o.vips, "version", version.Get())
 		if o.once {
 			return nil
 		}
-		var maintaining sync.WaitGroup
-		if o.tunnel {
-			maintaining.Go(func() { realserver.MaintainTunnel(ctx, tunnel, o.interval, log) })
-		}
-		reconciler.Run(ctx)
-		maintaining.Wait()
-		if err := restore(ctx, dir, host); err != nil {
+		err := withLocalClients(host, o.forwarded, func(clients *route.LocalClients) error {
+			var maintaining sync.WaitGroup
+			defer maintaining.Wait()
+			if o.tunnel {
+				maintaining.Go(func() { realserver.Maintain(ctx, "tunnel", tunnel, o.interval, log) })
+			}
+			if o.forward {
+				maintaining.Go(func() { realserver.Maintain(ctx, "routing of local clients", clients, o.interval, log) })
+			}
+			reconciler.Run(ctx)
+			return nil
+		})
+		if err := errors.Join(err, restore(ctx, dir, host)); err != nil {
 			return err
 		}
 		log.Info("Restored the host's original configuration")
 		return nil
 	})
+}
+
+// setUpVIPs adds the VIPs. After a failure, local clients stay forwarded only if VIPs of an earlier run remain.
+func setUpVIPs(ctx context.Context, o options, host hostKernel, reconciler *realserver.Reconciler) error {
+	err := forwardLocalClients(ctx, host, o.forwarded)
+	if err == nil {
+		err = reconciler.SetUp(ctx)
+	}
+	if err == nil {
+		return nil
+	}
+	remaining, readErr := host.VIPs()
+	if readErr == nil && len(remaining) == 0 {
+		readErr = pruneLocalClients(context.WithoutCancel(ctx), host, nil)
+	}
+	return errors.Join(err, readErr)
 }
 
 // stopCommand undoes the changes of a process that has exited.
@@ -96,6 +118,9 @@ func readStatus(ctx context.Context, o options) (status realserver.Status, err e
 	if status.State, err = host.Observe(ctx); err == nil {
 		err = readTunnelStatus(ctx, dir, host.tunnel, &status)
 	}
+	if err == nil {
+		err = readLocalClientsStatus(ctx, host, &status)
+	}
 	return status, err
 }
 
@@ -103,7 +128,12 @@ func readStatus(ctx context.Context, o options) (status realserver.Status, err e
 func restore(ctx context.Context, dir realserver.StateDir, host hostKernel) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
 	defer cancel()
-	if err := errors.Join(restoreTunnel(ctx, dir, host.tunnel), host.Restore(ctx)); err != nil {
+	tunnelErr := restoreTunnel(ctx, dir, host.tunnel)
+	err := host.Restore(ctx)
+	if err == nil {
+		err = pruneLocalClients(ctx, host, nil)
+	}
+	if err := errors.Join(tunnelErr, err); err != nil {
 		return fmt.Errorf("restoring the original configuration: %w", err)
 	}
 	return dir.ClearVIPs()
@@ -130,15 +160,16 @@ func withHost(ctx context.Context, o options, fn func(hostKernel) error) error {
 // hostKernel is the host's VIPs and its tunnel end.
 type hostKernel struct {
 	*loopback.RealServer
-	tunnel *route.TunnelEnd
+	tunnel    *route.TunnelEnd
+	namespace netns.Options
 }
 
 func open(o options) (host hostKernel, err error) {
-	namespace := netns.Options{Sysctls: o.sysctls, StateDir: o.stateDir}
-	if host.RealServer, err = loopback.NewRealServer(namespace); err != nil {
+	host.namespace = netns.Options{Sysctls: o.sysctls, StateDir: o.stateDir}
+	if host.RealServer, err = loopback.NewRealServer(host.namespace); err != nil {
 		return host, err
 	}
-	if host.tunnel, err = route.NewTunnelEnd(namespace); err != nil {
+	if host.tunnel, err = route.NewTunnelEnd(host.namespace); err != nil {
 		return host, errors.Join(err, host.RealServer.Close())
 	}
 	return host, nil

@@ -25,13 +25,14 @@ type options struct {
 	flags   *pflag.FlagSet
 	command string
 
-	vips              []netip.Addr
-	tunnelFrom        []netip.Prefix
-	once, tunnel      bool
-	sysctls, stateDir string
-	interval          time.Duration
-	version           bool
-	logLevel          slog.Level
+	// forwarded are the VIPs whose local clients go to the director: all or none.
+	vips, forwarded       []netip.Addr
+	tunnelFrom            []netip.Prefix
+	once, tunnel, forward bool
+	sysctls, stateDir     string
+	interval              time.Duration
+	version               bool
+	logLevel              slog.Level
 }
 
 func parse(args []string) (options, error) {
@@ -44,6 +45,8 @@ func parse(args []string) (options, error) {
 	f.StringSliceVar(&vips, "vip", nil, "run: a virtual IP address; repeat the flag for several")
 	f.BoolVar(&o.tunnel, "tunnel", false, "run: also accept IPIP tunnels, for the forwarding method TUN; requires --tunnel-from")
 	f.StringSliceVar(&tunnelFrom, "tunnel-from", nil, "run: the directors' network as a CIDR, or a director's address; repeat the flag for several")
+	f.BoolVar(&o.forward, "forward-local-clients", false,
+		"run: send this host's own connections to the VIPs through the director, as a floating address needs; they fail without one")
 	f.BoolVar(&o.once, "once", false, "run: configure the host and exit; undo with realserver stop")
 	f.DurationVar(&o.interval, "check-interval", 10*time.Second, "run: interval between checks, at least 100ms; a removed address is detected immediately")
 	f.StringVar(&o.stateDir, "state-dir", defaultStateDir, "directory that records the original settings; it must survive a restart of the process and be cleared by a reboot")
@@ -80,7 +83,7 @@ func (o *options) validate(vips, tunnelFrom []string) error {
 		}
 	}
 	if o.command != "run" {
-		for _, flag := range []string{"vip", "tunnel", "tunnel-from", "once", "check-interval", "log-level"} {
+		for _, flag := range []string{"vip", "tunnel", "tunnel-from", "forward-local-clients", "once", "check-interval", "log-level"} {
 			if o.flags.Changed(flag) {
 				return fmt.Errorf("--%s is for realserver run only", flag)
 			}
@@ -93,6 +96,9 @@ func (o *options) validate(vips, tunnelFrom []string) error {
 	var err error
 	if o.vips, err = realserver.ParseVIPs(vips); err != nil {
 		return fmt.Errorf("--vip: %w", err)
+	}
+	if o.forward {
+		o.forwarded = o.vips
 	}
 	if o.tunnel {
 		if o.tunnelFrom, err = realserver.ParseTunnelSources(tunnelFrom, o.vips); err != nil {

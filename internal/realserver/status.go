@@ -3,6 +3,7 @@ package realserver
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
@@ -18,6 +19,9 @@ type Status struct {
 	// TunnelSources and TunnelProblems are empty unless the host has a tunnel.
 	TunnelSources  []netip.Prefix
 	TunnelProblems []string
+	// Forwarded are the VIPs whose local clients go to the director, and ClientProblems what prevents that.
+	Forwarded      []netip.Addr
+	ClientProblems []string
 }
 
 // Complete reports whether the host is configured and has no problems.
@@ -27,7 +31,7 @@ func (s Status) Complete() bool {
 
 // recorded reports whether there are changes to undo.
 func (s Status) recorded() bool {
-	return len(s.State.Found) > 0 || len(s.State.Recorded) > 0
+	return len(s.State.Found) > 0 || len(s.State.Recorded) > 0 || len(s.Forwarded) > 0
 }
 
 func (s Status) problems() []string {
@@ -35,7 +39,7 @@ func (s Status) problems() []string {
 	for _, d := range Deviations(s.VIPs, s.State) {
 		problems = append(problems, d.String())
 	}
-	return append(problems, s.TunnelProblems...)
+	return slices.Concat(problems, s.TunnelProblems, s.ClientProblems)
 }
 
 // String formats the status for a terminal.
@@ -59,6 +63,9 @@ func (s Status) String() string {
 	}
 	for _, source := range s.TunnelSources {
 		fmt.Fprintf(&text, "  tunnels from %s\n", source)
+	}
+	for _, vip := range s.Forwarded {
+		fmt.Fprintf(&text, "  local clients of %s go to the director\n", vip)
 	}
 	for _, setting := range s.State.Settings {
 		if original, recorded := s.State.Found[setting.Path()]; recorded {

@@ -1,29 +1,13 @@
 package realserver
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
 	"net/netip"
 	"slices"
-	"strings"
-	"time"
-
-	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
-	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // maxTunnelSources bounds the filter, which has one rule for each source.
 const maxTunnelSources = 64
-
-// Tunnel is the host's end of the directors' tunnels. route.HostTunnel implements it.
-type Tunnel interface {
-	// Problems lists what Prepare would have to repair.
-	Problems(context.Context) ([]string, error)
-	Prepare(context.Context) error
-	// Watch reports the changes that may need a repair, until ctx ends.
-	Watch(context.Context) <-chan []drift.Change
-}
 
 // ParseTunnelSources parses networks and single addresses. Each VIP needs one of its family.
 func ParseTunnelSources(texts []string, vips []netip.Addr) (sources []netip.Prefix, err error) {
@@ -49,29 +33,4 @@ func ParseTunnelSources(texts []string, vips []netip.Addr) (sources []netip.Pref
 		}
 	}
 	return sources, nil
-}
-
-// MaintainTunnel repairs a tunnel after each change and at each interval, until ctx ends.
-func MaintainTunnel(ctx context.Context, tunnel Tunnel, interval time.Duration, log *slog.Logger) {
-	lastError := ""
-	wakeup.Run(ctx, tunnel.Watch(ctx), repairDelay, interval, func() {
-		if err := repairTunnel(ctx, tunnel, log); err == nil {
-			lastError = ""
-		} else if ctx.Err() == nil && err.Error() != lastError {
-			log.Error("Failed to repair the tunnel; retrying", "error", err)
-			lastError = err.Error()
-		}
-	})
-}
-
-func repairTunnel(ctx context.Context, tunnel Tunnel, log *slog.Logger) error {
-	problems, err := tunnel.Problems(ctx)
-	if err != nil || len(problems) == 0 {
-		return err
-	}
-	if err := tunnel.Prepare(ctx); err != nil {
-		return err
-	}
-	log.Info("Repaired", "what", "tunnel", "found", strings.Join(problems, "; "))
-	return nil
 }

@@ -104,6 +104,57 @@ func TestFloatingAddress(t *testing.T) {
 	})
 }
 
+func TestClientsOnFloatingServers(t *testing.T) {
+	const vip6 = "fd00:11::209"
+	p := pool{rigtest.NewEmpty(t)}
+	p.AddDirector(t)
+	p.AddDirector(t)
+	hosts := []string{network.RS1, network.RS2}
+	servers := map[string]*network.Process{}
+	for _, host := range hosts {
+		rigtest.Must(t, network.Sysctl(host, "net.ipv4.conf.all.rp_filter=1"))
+		program := network.BinDir + "/realserver --state-dir=" + network.StateDir(host)
+		rigtest.Sh(t, host, program+" run --once --forward-local-clients --vip "+floatingVIP+","+vip6)
+		t.Cleanup(func() { rigtest.Sh(t, host, program+" stop") })
+		servers[host] = rigtest.Respond(t, host, ":80")
+	}
+	wantAll := func(want string) {
+		t.Helper()
+		rigtest.Eventually(t, 20*time.Second, func() error {
+			for _, host := range append(hosts, network.Client) {
+				for _, vip := range []string{floatingVIP, vip6} {
+					for _, protocol := range []string{"tcp", "udp"} {
+						if got := replier(t, network.Dial(host), protocol, rigtest.HTTP(vip)); got != want {
+							return fmt.Errorf("%s reaches %q at %s by %s, want %q", host, got, vip, protocol, want)
+						}
+					}
+				}
+			}
+			return nil
+		})
+	}
+	if got := replier(t, network.Dial(network.RS2), "tcp", rigtest.HTTP(floatingVIP)); got != "" {
+		t.Errorf("without a director for the address, %s answers", got)
+	}
+	vs := &v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault}}
+	rigtest.Decode(t, rigtest.FloatingSample, vs)
+	vs6 := vs.DeepCopy()
+	vs6.Name = "floating6"
+	vs6.Spec.Addresses[0] = vip6
+	vs6.Spec.RealServers[0].Address = "fd00:11::135"
+	vs6.Spec.RealServers[1].Address = "fd00:11::138"
+	for _, object := range []*v1alpha1.VirtualServer{vs, vs6} {
+		p.Create(t, object)
+		p.AwaitCondition(t, object.Name, v1alpha1.ConditionReady, v1alpha1.ReasonReady)
+	}
+	wantAll(network.RS1)
+	rigtest.Terminate(t, servers[network.RS1], syscall.SIGKILL)
+	wantAll(network.RS2)
+	p.AwaitCandidates(t)
+	p.Holder(t, 0).PowerOff(t)
+	wantAll(network.RS2)
+}
+
 func TestNodesAsRealServers(t *testing.T) {
 	p := pool{rigtest.NewEmpty(t, func(spec *v1alpha1.DirectorPoolSpec) {
 		spec.Allow[0].Nodes = &v1alpha1.NodeGrant{Ports: []v1alpha1.GrantedPort{{Port: 8080}}}

@@ -17,10 +17,11 @@ import (
 
 // File names of the records. They differ because one node can have several roles.
 const (
-	Director   = "director-found.json"
-	RealServer = "realserver-found.json"
-	Tunnel     = "tunnel-found.json"
-	Replies    = "replies-found.json"
+	Director     = "director-found.json"
+	RealServer   = "realserver-found.json"
+	Tunnel       = "tunnel-found.json"
+	Replies      = "replies-found.json"
+	LocalClients = "local-clients-found.json"
 )
 
 // TimeoutPrefix starts the names of IPVS timeouts in File.Settings.
@@ -51,7 +52,7 @@ type File struct {
 	Settings map[string]Setting `json:"settings,omitempty"`
 	// Daemons are the IPVS sync daemons that were started, by IP_VS_STATE_* value.
 	Daemons map[uint32]Daemon `json:"daemons,omitempty"`
-	// Addresses are the VIPs that were added to a real server's lo.
+	// Addresses are the VIPs that were added to a real server's lo, or whose local clients are forwarded.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 }
 
