@@ -106,6 +106,9 @@ func (a Allocator) Next(s State, plan Plan) (Step, []Problem) {
 	if !slices.Equal(published, sortedUnique(s.Published)) {
 		return Step{Action: Publish, Addresses: published}, problems
 	}
+	if step := s.formerServerStep(published); step.Action != Nothing {
+		return step, problems
+	}
 	surplus := slices.DeleteFunc(slices.Concat(held, slices.Collect(maps.Keys(s.Servers))), func(addr netip.Addr) bool {
 		return slices.Contains(desired, addr) || slices.Contains(published, addr)
 	})
@@ -208,17 +211,35 @@ func (a Allocator) serverStep(s State, desired []netip.Addr) Step {
 	return Step{}
 }
 
+// formerServerStep updates the VirtualServer of an address that a Service is leaving. The move can take
+// indefinitely, and the old address must follow restrictions such as source ranges until it ends.
+func (s State) formerServerStep(published []netip.Addr) Step {
+	for _, addr := range published {
+		if !s.Servers[addr].Outdated {
+			continue
+		}
+		ports := slices.DeleteFunc(slices.Clone(s.Servers[addr].Ports), func(port Port) bool { return !slices.Contains(s.Service.Ports, port) })
+		if len(ports) == 0 {
+			return Step{Action: DeleteServer, Addr: addr}
+		}
+		return Step{Action: ApplyServer, Addr: addr, Ports: ports}
+	}
+	return Step{}
+}
+
 // toPublish returns the addresses for the status, sorted, with one for each family. An old address
 // stays until a director announces the new one. A published address stays even while no director
 // announces it.
 func (s State) toPublish(desired, held []netip.Addr) []netip.Addr {
 	var published []netip.Addr
+	// An address whose ipMode must change is missing from Published.
+	announced := slices.DeleteFunc(slices.Clone(s.Recorded), func(addr netip.Addr) bool { return !s.Servers[addr].Announced })
 	for _, addr := range desired {
 		if s.Servers[addr].Announced || slices.Contains(s.Published, addr) {
 			published = append(published, addr)
 			continue
 		}
-		for _, before := range s.Published {
+		for _, before := range slices.Concat(s.Published, announced) {
 			if FamilyOf(before) == FamilyOf(addr) && slices.Contains(held, before) {
 				published = append(published, before)
 				break
