@@ -902,9 +902,9 @@ spec:
                     default: 3s
                     description: |-
                       leaseDuration is how long a Lease is valid after a renewal, in whole seconds. Defaults to 3s.
-                      The holder renews it every third of this time, so the API server must respond faster than
-                      that. It is the failover time if only the director process dies or gossip is blocked; a dead
-                      node is replaced sooner. The valid range is 2s to 60s.
+                      The holder renews it every third of this time. While the API server is slow, directors extend
+                      the Lease to six times its latency, up to 30s. It is the failover time if only the director
+                      process dies or gossip is blocked; a dead node is replaced sooner. The valid range is 2s to 60s.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -1073,9 +1073,9 @@ spec:
                     description: |-
                       probeInterval is the time between liveness probes. Defaults to 100ms. A peer is declared dead
                       after about four intervals, and at least 300ms. An active director is replaced if it is
-                      silent for 1.75 intervals, and at least 175ms, and its node then does not answer ARP or NDP
-                      for 100ms. Increase the interval on lossy networks, or if nodes pause, as virtual machines do
-                      during live migration. The valid range is 50ms to 1s.
+                      silent for 1.75 intervals, and at least 175ms, and its node does not answer ARP or NDP during
+                      the last 100ms of that time. Increase the interval on lossy networks, or if nodes pause, as
+                      virtual machines do during live migration. The valid range is 50ms to 1s.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
