@@ -20,6 +20,13 @@ const (
 	// AnnotationForwardingMethod sets the forwardingMethod of the Service's VirtualServers. By
 	// default, the method is selected for each endpoint.
 	AnnotationForwardingMethod = "lvs-operator.io/forwarding-method"
+	// AnnotationBalancing is a YAML or JSON object with any of the fields scheduler, schedulerFlags,
+	// healthChecks, drain, slowStart and connectionLimit of a VirtualServer's spec. The manager sets
+	// them in the Service's VirtualServers.
+	AnnotationBalancing = "lvs-operator.io/balancing"
+	// AnnotationLastGoodBalancing is set by the manager to the last value of AnnotationBalancing that
+	// it accepted. It applies while that annotation has a mistake.
+	AnnotationLastGoodBalancing = "lvs-operator.io/last-good-balancing"
 	// AnnotationAssignedAddresses is set by the manager to the Service's announced addresses, so
 	// that a Service restored from a backup gets them again.
 	AnnotationAssignedAddresses = "lvs-operator.io/assigned-addresses"
@@ -48,6 +55,24 @@ const ConditionServiceReady = "lvs-operator.io/Ready"
 // ReasonNoReadyEndpoints means that a Service is delegated to kube-proxy, and that one of its ports
 // has no ready endpoint.
 const ReasonNoReadyEndpoints = "NoReadyEndpoints"
+
+// ConditionBalancingApplied indicates whether a Service's VirtualServers have the settings in its
+// AnnotationBalancing. It is absent without that annotation, and does not affect ConditionServiceReady.
+const ConditionBalancingApplied = "lvs-operator.io/BalancingApplied"
+
+// Reasons for ConditionBalancingApplied, in addition to ReasonPending.
+const (
+	// ReasonBalancingApplied means that the VirtualServers have all declared settings.
+	ReasonBalancingApplied = "BalancingApplied"
+	// ReasonBalancingInvalid means that the annotation is refused, and the last good settings apply.
+	ReasonBalancingInvalid = "BalancingInvalid"
+	// ReasonBalancingIgnored means that the VirtualServers have the settings, but some have no effect.
+	ReasonBalancingIgnored = "BalancingIgnored"
+)
+
+// AnnotationDeclaredFields is set by the manager on a generated VirtualServer. It is a comma-separated
+// list of the fields that come from AnnotationBalancing. The manager reverts edits of these fields.
+const AnnotationDeclaredFields = "lvs-operator.io/declared-fields"
 
 // LabelService on a generated VirtualServer names its Service, which is in the same namespace.
 const LabelService = "lvs-operator.io/service"

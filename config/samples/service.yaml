@@ -27,3 +27,23 @@ spec:
   selector: {app: web}
   ports:
   - {name: http, port: 80}
+---
+# A Service of type LoadBalancer needs no VirtualServer of your own. It declares its balancing with
+# the VirtualServer's field names, and gets its address from the chart value "range".
+apiVersion: v1
+kind: Service
+metadata:
+  name: balanced
+  annotations:
+    lvs-operator.io/balancing: |
+      scheduler: wlc
+      healthChecks:
+      - {type: HTTP, http: {path: /healthz}}
+      drain: {timeout: 1m}
+      slowStart: {duration: 30s}
+      connectionLimit: {perSecond: 5000}
+spec:
+  type: LoadBalancer
+  selector: {app: web}
+  ports:
+  - {name: http, port: 80}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -19,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 )
@@ -142,7 +142,9 @@ func trimService(service *corev1.Service) {
 		// A map does not shrink, so the annotations get a new one.
 		kept.Labels, kept.Annotations = service.Labels, map[string]string{}
 		for name, value := range service.Annotations {
-			if isRelevant(name) {
+			if balancing.IsAnnotation(name) {
+				kept.Annotations[name] = balancing.Clip(value)
+			} else if isRelevant(name) {
 				kept.Annotations[name] = value
 			}
 		}
@@ -157,8 +159,8 @@ func trimService(service *corev1.Service) {
 func trimServer(vs *v1alpha1.VirtualServer) {
 	kept := identity(&vs.ObjectMeta)
 	kept.Labels = pick(vs.Labels, v1alpha1.LabelService)
-	if scheduler, found := vs.Annotations[annotationScheduler]; found {
-		kept.Annotations = map[string]string{annotationScheduler: strings.Clone(truncate(scheduler, 16))}
+	if annotations := pick(vs.Annotations, annotationScheduler, v1alpha1.AnnotationDeclaredFields); len(annotations) > 0 {
+		kept.Annotations = annotations
 	}
 	if owner := metav1.GetControllerOf(vs); owner != nil && owner.Kind == "Service" && len(owner.APIVersion)+len(owner.Name)+len(owner.UID) <= maxNameBytes {
 		kept.OwnerReferences = []metav1.OwnerReference{*owner}

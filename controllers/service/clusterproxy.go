@@ -77,10 +77,15 @@ func nonPodEndpoints(slice *discoveryv1.EndpointSlice) []netip.Addr {
 
 // endpointsChanged returns the Service of an EndpointSlice if its non-pod endpoints have changed.
 func endpointsChanged(before, after *discoveryv1.EndpointSlice) []types.NamespacedName {
-	if slices.Equal(nonPodEndpoints(before), nonPodEndpoints(after)) {
+	return servicesOf(before, after, nonPodEndpoints(before), nonPodEndpoints(after))
+}
+
+// servicesOf returns the old and the new Service of an EndpointSlice if a selection of its endpoints has
+// changed, or has moved to another Service.
+func servicesOf(before, after *discoveryv1.EndpointSlice, had, has []netip.Addr) (names []types.NamespacedName) {
+	if slices.Equal(had, has) && (len(has) == 0 || before.Labels[discoveryv1.LabelServiceName] == after.Labels[discoveryv1.LabelServiceName]) {
 		return nil
 	}
-	var names []types.NamespacedName
 	for _, slice := range []*discoveryv1.EndpointSlice{before, after} {
 		if slice != nil {
 			names = append(names, types.NamespacedName{Namespace: slice.Namespace, Name: slice.Labels[discoveryv1.LabelServiceName]})

@@ -3,7 +3,8 @@
 //
 // Start with Controller.Reconcile. It reads a Service (request.go), gets the next step from
 // internal/ipam (planner.go), performs that write (writes.go), and repeats until no step is left.
-// It then reports the result in a condition and in events (report.go).
+// It then reports the result in a condition and in events (report.go). Package balancing adds the settings
+// that a Service declares to each write of a VirtualServer (declared.go).
 package service
 
 import (
@@ -23,6 +24,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
@@ -53,8 +55,9 @@ type Controller struct {
 	// Only the controller's single worker uses the following fields.
 	//
 	// warned holds, for each Service, the hashes of the problems that events have reported.
-	warned   map[types.NamespacedName][]uint64
-	statuses map[types.NamespacedName]*statusRecord
+	warned       map[types.NamespacedName][]uint64
+	statuses     map[types.NamespacedName]*statusRecord
+	declarations *balancing.Tracker
 }
 
 // reasonNameInUse means that a user's VirtualServer has the name that a Service's VirtualServer
@@ -131,6 +134,9 @@ func (c *Controller) finish(ctx context.Context, allocator ipam.Allocator, view 
 	if slices.ContainsFunc(problems, func(p ipam.Problem) bool { return p.Reason == ipam.ReasonPortInUse }) {
 		return reconcile.Result{RequeueAfter: blockedRetryInterval}, nil // No event marks the end of a port's reservation.
 	}
+	if view.balancing != nil {
+		return reconcile.Result{RequeueAfter: view.balancing.RecheckAfter()}, nil
+	}
 	return reconcile.Result{}, c.dropFinalizer(ctx, view.service)
 }
 
@@ -150,6 +156,8 @@ type serviceView struct {
 	unguardedPools map[string]bool
 	// spreadingPools use the scheduler mh.
 	spreadingPools map[string]bool
+	// balancing is nil unless the controller manages the Service.
+	balancing *balancing.Declaration
 	// problems are the invalid parts of the Service's request.
 	problems []ipam.Problem
 }
@@ -167,6 +175,9 @@ func (c *Controller) read(ctx context.Context, reader client.Reader, name types.
 		if err := c.readPools(ctx, view); err != nil {
 			return nil, err
 		}
+	}
+	if err := view.readBalancing(ctx, c); err != nil {
+		return nil, err
 	}
 	var servers v1alpha1.VirtualServerList
 	if err := reader.List(ctx, &servers, client.InNamespace(name.Namespace), filter); err != nil {
@@ -239,7 +250,8 @@ func (view *serviceView) state(c *Controller) ipam.State {
 	for addr, vs := range view.servers {
 		server := serverState(vs, addr)
 		if state.Service != nil {
-			server.Outdated = update(vs.DeepCopy(), view.desiredServer(addr, vs.Spec.DirectorPoolName, server.Ports, vs.Spec.Ports))
+			desired := view.desiredServer(addr, vs.Spec.DirectorPoolName, server.Ports, vs.Spec.Ports)
+			server.Outdated = update(vs.DeepCopy(), desired) || view.balancing.Outdated(vs)
 		}
 		state.Servers[addr] = server
 	}

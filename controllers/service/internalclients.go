@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -82,7 +83,7 @@ func kubeProxyUsesRules(directors []v1alpha1.Director) bool {
 }
 
 // proxyModeChanged returns all Services with an address when a director reports another mode of
-// kube-proxy, or gains or loses the scheduler mh.
+// kube-proxy, or other missing kernel modules, such as those of schedulers.
 func (c *Controller) proxyModeChanged(before, after *v1alpha1.Director) []types.NamespacedName {
 	modeOf := func(director *v1alpha1.Director) v1alpha1.KubeProxyMode {
 		if director == nil {
@@ -90,7 +91,13 @@ func (c *Controller) proxyModeChanged(before, after *v1alpha1.Director) []types.
 		}
 		return director.Status.KubeProxyMode
 	}
-	if modeOf(before) == modeOf(after) && rulesOutMaglev(before) == rulesOutMaglev(after) {
+	modulesOf := func(director *v1alpha1.Director) []v1alpha1.MissingModule {
+		if director == nil {
+			return nil
+		}
+		return director.Status.MissingModules
+	}
+	if modeOf(before) == modeOf(after) && slices.Equal(modulesOf(before), modulesOf(after)) {
 		return nil
 	}
 	return c.claims.holders()

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
 )
 
 // reasonTooLong means that a Service exceeds one of the limits below.
@@ -54,10 +55,11 @@ func oversize(service *corev1.Service) string {
 }
 
 // textSize returns the size of the parts of a Service that the manager reads and the API server hardly limits.
+// The balancing has its own limit, so that a mistake in it cannot freeze the Service.
 func textSize(service *corev1.Service) int {
 	size := len(service.Spec.LoadBalancerIP)
 	for name, value := range service.Annotations {
-		if isRelevant(name) {
+		if isRelevant(name) && !balancing.IsAnnotation(name) {
 			size += entryBytes + len(name) + len(value)
 		}
 	}

@@ -58,7 +58,10 @@ func (c *Controller) report(ctx context.Context, allocator ipam.Allocator, view 
 	if view.service == nil {
 		return nil
 	}
-	changed := view.service.DeepCopy()
+	changed, err := view.reportBalancing(ctx)
+	if err != nil {
+		return err
+	}
 	if !c.manages(view.service) {
 		meta.RemoveStatusCondition(&changed.Status.Conditions, v1alpha1.ConditionAddressReady)
 	} else {

@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
 )
 
 // annotationScheduler on a generated VirtualServer records the scheduler that the manager chose,
@@ -40,8 +41,8 @@ func spreadingPools(ctx context.Context, reader client.Reader) (map[string]bool,
 // rulesOutMaglev reports whether a director lacks mh, or runs beside kube-proxy in ipvs mode, where
 // reordering the table ends connections.
 func rulesOutMaglev(director *v1alpha1.Director) bool {
-	return director != nil && (director.Status.KubeProxyMode == v1alpha1.KubeProxyIPVS ||
-		slices.ContainsFunc(director.Status.MissingModules, func(m v1alpha1.MissingModule) bool { return m.Name == "ip_vs_mh" }))
+	return director.Status.KubeProxyMode == v1alpha1.KubeProxyIPVS ||
+		slices.ContainsFunc(director.Status.MissingModules, func(m v1alpha1.MissingModule) bool { return m.Name == "ip_vs_mh" })
 }
 
 // spread gives a VirtualServer mh, unless a single director must forward it anyway.
@@ -54,13 +55,17 @@ func spread(vs *v1alpha1.VirtualServer) {
 }
 
 // updateScheduler applies a change of the manager's choice, unless the user has set a scheduler.
+// Under a declared scheduler it only records the choice, so that an earlier version sees no change to apply.
 func updateScheduler(vs, desired *v1alpha1.VirtualServer) {
 	previous := cmp.Or(v1alpha1.Scheduler(vs.Annotations[annotationScheduler]), v1alpha1.SchedulerWeightedRoundRobin)
-	if previous == desired.Spec.Scheduler || vs.Spec.Scheduler != previous {
+	declared := balancing.HasScheduler(vs)
+	if previous == desired.Spec.Scheduler || vs.Spec.Scheduler != previous && !declared {
 		return
 	}
-	vs.Spec.Scheduler = desired.Spec.Scheduler
-	vs.Spec.SchedulerFlags = desired.Spec.SchedulerFlags
+	if !declared {
+		vs.Spec.Scheduler = desired.Spec.Scheduler
+		vs.Spec.SchedulerFlags = desired.Spec.SchedulerFlags
+	}
 	delete(vs.Annotations, annotationScheduler)
 	if chosen, found := desired.Annotations[annotationScheduler]; found {
 		metav1.SetMetaDataAnnotation(&vs.ObjectMeta, annotationScheduler, chosen)

@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
@@ -46,6 +47,7 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 			return c.claims.holders() // Their addresses may no longer be in a range.
 		}), builder.WithPredicates(predicate.GenerationChangedPredicate{})).
 		Watches(&discoveryv1.EndpointSlice{}, onEvents(endpointsChanged)).
+		Watches(&discoveryv1.EndpointSlice{}, onEvents(nodeEndpointsChanged(c.Nodes))).
 		Watches(&corev1.ConfigMap{}, handler.EnqueueRequestsFromMapFunc(c.ciliumChanged)).
 		Watches(&rbacv1.ClusterRoleBinding{}, handler.EnqueueRequestsFromMapFunc(c.ciliumChanged)).
 		Watches(&corev1.Node{}, onEvents(c.nodeChanged)).
@@ -105,6 +107,7 @@ func indexEndpoints(object client.Object) []string {
 func (c *Controller) initState() {
 	c.claims = newClaimCache()
 	c.warned = map[types.NamespacedName][]uint64{}
+	c.declarations = &balancing.Tracker{Client: c.Client, Events: c.Events, Now: c.Now}
 	c.statuses = map[types.NamespacedName]*statusRecord{}
 	c.planner = &planner{reader: c.Client, claims: c.claims, parse: func(service *corev1.Service) *ipam.Service {
 		if !c.manages(service) {

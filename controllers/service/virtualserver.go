@@ -79,7 +79,7 @@ func portOf(port corev1.ServicePort) ipam.Port {
 }
 
 // update copies the fields that the manager owns from desired, and reports whether any changed.
-// Fields that users add, such as health checks, stay.
+// Fields that users add, such as health checks, stay. Package balancing sets those that the Service declares.
 func update(vs, desired *v1alpha1.VirtualServer) (differs bool) {
 	before := vs.DeepCopy()
 	if vs.Labels == nil {

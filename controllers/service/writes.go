@@ -125,7 +125,7 @@ func (c *Controller) applyServer(ctx context.Context, view *serviceView, step de
 		if err := c.startRanges(ctx, view, &desired.Spec); err != nil {
 			return err
 		}
-		err := c.Client.Create(ctx, desired)
+		err := view.balancing.Write(ctx, desired, desired.Spec.DeepCopy())
 		if apierrors.IsAlreadyExists(err) {
 			return c.adopt(ctx, view, step, desired)
 		}
@@ -147,8 +147,9 @@ func (c *Controller) applyServer(ctx context.Context, view *serviceView, step de
 }
 
 func (c *Controller) updateServer(ctx context.Context, view *serviceView, step decision, live *v1alpha1.VirtualServer) error {
-	update(live, view.desiredServer(step.Addr, live.Spec.DirectorPoolName, step.Ports, live.Spec.Ports))
-	if err := c.Client.Update(ctx, live); err != nil {
+	desired := view.desiredServer(step.Addr, live.Spec.DirectorPoolName, step.Ports, live.Spec.Ports)
+	update(live, desired)
+	if err := view.balancing.Write(ctx, live, &desired.Spec); err != nil {
 		return fmt.Errorf("updating VirtualServer %s/%s: %w", live.Namespace, live.Name, err)
 	}
 	view.servers[step.Addr] = live

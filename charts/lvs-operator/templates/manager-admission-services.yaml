@@ -20,6 +20,8 @@ spec:
   - name: managers
     expression: request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:{{ include "lvs-operator.manager" . }}'
   variables:
+  - name: records
+    expression: "['lvs-operator.io/assigned-addresses', 'lvs-operator.io/last-good-balancing']"
   - name: annotations
     expression: "object.metadata.?annotations.orValue({})"
   - name: annotationsBefore
@@ -35,9 +37,9 @@ spec:
       object.metadata.?ownerReferences.orValue([]) == oldObject.metadata.?ownerReferences.orValue([])
     message: the manager may not change the spec, labels or owners of a Service
   - expression: >-
-      variables.annotations.all(k, k == 'lvs-operator.io/assigned-addresses' || k in variables.annotationsBefore && variables.annotations[k] == variables.annotationsBefore[k]) &&
-      variables.annotationsBefore.all(k, k == 'lvs-operator.io/assigned-addresses' || k in variables.annotations)
-    message: the manager may change only the annotation lvs-operator.io/assigned-addresses of a Service
+      variables.annotations.all(k, k in variables.records || k in variables.annotationsBefore && variables.annotations[k] == variables.annotationsBefore[k]) &&
+      variables.annotationsBefore.all(k, k in variables.records || k in variables.annotations)
+    message: the manager may change only the annotations lvs-operator.io/assigned-addresses and lvs-operator.io/last-good-balancing of a Service
   - expression: >-
       variables.finalizers == variables.finalizersBefore ||
       variables.finalizers == variables.finalizersBefore.filter(f, f != 'service.kubernetes.io/load-balancer-cleanup')
