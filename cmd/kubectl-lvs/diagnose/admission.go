@@ -2,6 +2,9 @@ package diagnose
 
 import (
 	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -41,7 +44,7 @@ func (e *evidence) remedy(f finding) finding {
 		return fix("Load the module on each director's node", "modprobe ip_vs")
 	case v1alpha1.ReasonSchedulerUnavailable:
 		return fix("Load the module ip_vs_"+string(e.vs.Spec.Scheduler)+" on each director's node, or use another scheduler",
-			`%s --type=merge -p '{"spec":{"scheduler":"wrr"}}'`, e.kubectl("patch"))
+			"%s", changeScheduler(e))
 	case v1alpha1.ReasonModuleMissing, v1alpha1.ReasonSourceRangesNotEnforced:
 		return fix("Load these modules with modprobe", "kubectl get directors -o 'custom-columns=NODE:.metadata.name,MISSING:.status.missingModules[*].name'")
 	case v1alpha1.ReasonKernelError:
@@ -67,6 +70,14 @@ func (e *evidence) remedy(f finding) finding {
 	default:
 		return fix("Correct the VirtualServer", "%s", e.kubectl("edit"))
 	}
+}
+
+// changeScheduler edits the Service if that declares the scheduler, because the manager would revert a patch.
+func changeScheduler(e *evidence) string {
+	if slices.Contains(strings.Split(e.vs.Annotations[v1alpha1.AnnotationDeclaredFields], ","), "scheduler") {
+		return fmt.Sprintf("kubectl -n %s edit service %s", e.vs.Namespace, e.vs.Spec.ServiceName)
+	}
+	return e.kubectl("patch") + ` --type=merge -p '{"spec":{"scheduler":"wrr"}}'`
 }
 
 func suggestGrant(f finding, vs *v1alpha1.VirtualServer) finding {

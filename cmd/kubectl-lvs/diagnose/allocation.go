@@ -17,6 +17,15 @@ func (e *evidence) allocated() finding {
 	return found(OK, "VirtualServer %s/%s has the address and the port", e.vs.Namespace, e.vs.Name)
 }
 
+// declaredBalancing shows a Service's condition BalancingApplied. It never fails, because the Service works
+// with its last good settings, and the exit status tells only whether the VIP answers.
+func declaredBalancing(c metav1.Condition) finding {
+	if c.Status == metav1.ConditionTrue {
+		return found(OK, "%s", c.Message)
+	}
+	return found(Skipped, "%s: %s", c.Reason, c.Message)
+}
+
 // unallocated explains why a query leads to no port, or why its Service lacks some. It returns
 // false if the ports can be followed. service is nil unless the query names one that exists.
 func unallocated(state *cluster.State, q Query, service *corev1.Service, hasPorts bool) (finding, bool) {

@@ -132,6 +132,7 @@ func (e *evidence) follow() Path {
 		evaluate func() finding
 	}{
 		{"allocated", e.allocated},
+		{"balancing", func() finding { return declaredBalancing(e.objects.balancing) }},
 		{"accepted", e.accepted},
 		{"announced", e.announced},
 		{"routed", routingOf(e).routed},
@@ -142,7 +143,7 @@ func (e *evidence) follow() Path {
 		{"last hop", e.lastHop},
 		{"return path", e.returnPath},
 	} {
-		if step.name == "routed" && !e.usesBGP {
+		if step.name == "routed" && !e.usesBGP || step.name == "balancing" && e.objects.balancing.Status == "" {
 			continue
 		}
 		path.add(step.name, step.evaluate())

@@ -21,8 +21,8 @@ import (
 type objects struct {
 	// policies is the result of ingressPolicies.
 	policies map[string]string
-	// addressReady is the condition of a delegated Service.
-	addressReady metav1.Condition
+	// addressReady and balancing are conditions of the Service, if it is delegated or owns the VirtualServer.
+	addressReady, balancing metav1.Condition
 	// enable is the result of enableCommand, if no server is in service.
 	enable string
 }
@@ -30,10 +30,14 @@ type objects struct {
 // readObjects reads only the objects that can change the diagnosis. If the user may not read them,
 // the probes alone decide.
 func readObjects(ctx context.Context, api client.Reader, vs *v1alpha1.VirtualServer, proxied bool, hops []hop) (o objects) {
-	if proxied && vs.Spec.ServiceName != "" {
+	generated := vs.Labels[v1alpha1.LabelService] != ""
+	if (proxied || generated) && vs.Spec.ServiceName != "" {
 		var service corev1.Service
 		if api.Get(ctx, client.ObjectKey{Namespace: vs.Namespace, Name: vs.Spec.ServiceName}, &service) == nil {
 			o.addressReady = conditionOf(service.Status.Conditions, v1alpha1.ConditionAddressReady)
+		}
+		if generated {
+			o.balancing = conditionOf(service.Status.Conditions, v1alpha1.ConditionBalancingApplied)
 		}
 	}
 	if !slices.ContainsFunc(hops, func(h hop) bool { return h.dropped() }) {

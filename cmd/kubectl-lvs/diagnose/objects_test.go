@@ -36,6 +36,38 @@ func TestDelegatedLocalServiceFailsAlthoughProbesPass(t *testing.T) {
 	w.wantProblem(t, "TrafficPolicyLocal", `"externalTrafficPolicy":"Cluster"`)
 }
 
+func TestRefusedBalancingIsShownButIsNoFailure(t *testing.T) {
+	for want, conditions := range map[string][]metav1.Condition{
+		"accepted ok":       nil,
+		"balancing ok":      {{Type: v1alpha1.ConditionBalancingApplied, Status: "True", Message: "a message"}},
+		"balancing skipped": {{Type: v1alpha1.ConditionBalancingApplied, Status: "False", Message: "a message"}},
+	} {
+		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"}}
+		service.Status.Conditions = conditions
+		w := newWorld()
+		w.Reader = fake.NewClientBuilder().WithObjects(service).Build()
+		w.vs.Spec.ServiceName = service.Name
+		w.vs.Labels = map[string]string{v1alpha1.LabelService: service.Name}
+		report, err := Run(t.Context(), w, &w.state, Query{Target: live.Target{VIP: netip.MustParseAddr("192.0.2.1")}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		step := report.Paths[0].Steps[1]
+		if report.Status != OK || step.Name+" "+string(step.Status) != want || conditions != nil && !strings.Contains(step.Observed[0], "a message") {
+			t.Errorf("the report is %s with the second step %+v, want ok with %s", report.Status, step, want)
+		}
+	}
+}
+
+func TestDeclaredSchedulerIsChangedInTheService(t *testing.T) {
+	w := newWorld()
+	w.vs.Spec.ServiceName = "store"
+	w.vs.Status.Conditions[1] = metav1.Condition{Type: "Programmed", Status: "False", Reason: "SchedulerUnavailable"}
+	w.wantProblem(t, "SchedulerUnavailable", "patch virtualserver web")
+	w.vs.Annotations = map[string]string{v1alpha1.AnnotationDeclaredFields: "scheduler,drain"}
+	w.wantProblem(t, "SchedulerUnavailable", "kubectl -n shop edit service store")
+}
+
 func TestNotPreparedHasTheAgentsRemedy(t *testing.T) {
 	w := newWorld()
 	w.ports["a"].Servers[0] = live.Server{Kind: live.RealServer, Reason: "NotPrepared: node a"}
