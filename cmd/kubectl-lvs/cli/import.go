@@ -4,22 +4,32 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/kubevip"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/model"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
 )
 
-const importHelp = `Convert the configuration of another load balancer to a DirectorPool and VirtualServers.
-The command writes YAML to standard output. It needs no cluster and changes nothing.
+const importHelp = `Convert the configuration of another load balancer to chart values or a DirectorPool, and to
+VirtualServers. The command writes YAML to standard output. It needs no cluster and changes nothing.
 
 The format of each file is detected, and "-" is standard input:
   keepalived.conf   with its includes; name the files of all directors together
   ldirectord.cf
   ipvsadm -S -n     its output
   MetalLB           address pools, advertisements and BGP peers, as YAML or JSON
+  kube-vip          its static pod or DaemonSet, its ConfigMap, and Services
+
+--output selects what to print:
+  values            chart values that create the DirectorPool; the default for kube-vip
+  virtualservers    the VirtualServers, to apply after the values
+  manifest          the DirectorPool and the VirtualServers; the default for other input.
+                    Do not apply it over the chart's pool, whose spec.allow it would replace.
 
 The output follows what the old program does, even where the file seems to mean something
 else. Standard error lists those places, and everything that is left out, by file and line:
@@ -28,48 +38,90 @@ else. Standard error lists those places, and everything that is left out, by fil
   note      the setting is not needed
 
 A VRRP address without a virtual server becomes a floating address. Its VirtualServer is
-commented out if a health check, a host or a priority is missing.
+commented out until the files, --vrrp-host and --vrrp-check give its hosts and a health check.
 
-VirtualServers go into the namespace "default" unless you set --namespace. If the cluster
-already has the DirectorPool, merge the two: applying the output replaces its spec.allow.
+VirtualServers go into the namespace "default" unless you set --namespace.
 
 Exit status: 0 no errors; 1 the output needs manual work; 2 there is no output.`
 
-func (s *session) importCommand() *cobra.Command {
-	options := importer.Options{FS: source.HostFS{}, Options: model.Options{Marks: model.Marks{}}}
-	var marks, hosts []string
-	cmd := &cobra.Command{
-		Use: "import FILE...", Short: "Convert a keepalived, ldirectord, ipvsadm or MetalLB configuration", Long: importHelp,
-		Example: `  kubectl lvs import lb1/keepalived.conf lb2/keepalived.conf > lvs.yaml
-  kubectl lvs import keepalived.conf --vrrp-host 192.0.2.11=150,192.0.2.12=100
+const importExample = `  kubectl lvs import lb1/keepalived.conf lb2/keepalived.conf -o values
+  kubectl lvs import lb1/keepalived.conf lb2/keepalived.conf -o virtualservers > lvs.yaml
+  kubectl lvs import keepalived.conf --vrrp-host 192.0.2.11=150,192.0.2.12=100 --vrrp-check 80
   kubectl lvs import ldirectord.cf --fwmark 1=192.0.2.1:21,1=192.0.2.1:50000-50100
   ssh lb1 ipvsadm -S -n | kubectl lvs import -
-  kubectl get ipaddresspools,l2advertisements,bgpadvertisements,bgppeers.metallb.io,bfdprofiles,communities -A -o yaml | kubectl lvs import -`,
+  kubectl get ipaddresspools,l2advertisements,bgpadvertisements,bgppeers.metallb.io,bfdprofiles,communities -A -o yaml |
+    kubectl lvs import - -o values
+  kubectl lvs import /etc/kubernetes/manifests/kube-vip.yaml --range 192.0.2.200-192.0.2.220`
+
+var importFormats = []string{string(importer.FormatValues), string(importer.FormatVirtualServers), string(importer.FormatManifest)}
+
+// importFlags are the flags that need parsing.
+type importFlags struct {
+	format                       string
+	marks, hosts, checks, ranges []string
+}
+
+func (s *session) importCommand() *cobra.Command {
+	options := importer.Options{FS: source.HostFS{}, Options: model.Options{Marks: model.Marks{}}}
+	var raw importFlags
+	cmd := &cobra.Command{
+		Use: "import FILE...", Short: "Convert a keepalived, ldirectord, ipvsadm, MetalLB or kube-vip configuration",
+		Long: importHelp, Example: importExample,
 		RunE: func(cmd *cobra.Command, files []string) error {
 			if len(files) == 0 {
 				return fmt.Errorf(`a file, or "-" for standard input, is required: %s`, cmd.UseLine())
 			}
-			for _, mark := range marks {
-				if err := options.Marks.Add(mark); err != nil {
-					return fmt.Errorf("--fwmark %w", err)
-				}
-			}
-			for _, text := range hosts {
-				host, err := model.ParseHost(text, files)
-				if err != nil {
-					return fmt.Errorf("--vrrp-host %w", err)
-				}
-				options.Hosts = append(options.Hosts, host)
+			if err := raw.parse(files, &options); err != nil {
+				return err
 			}
 			options.Namespace, options.Stdin = *s.config.Namespace, cmd.InOrStdin()
 			return s.runImport(cmd.Context(), files, options)
 		},
 	}
-	cmd.Flags().StringVar(&options.Pool, "pool", "default", "Name of the DirectorPool")
-	cmd.Flags().StringSliceVar(&marks, "fwmark", nil, "Traffic that the firewall marks, as MARK=ADDRESS:PORT[-PORT][/PROTOCOL]")
-	cmd.Flags().StringSliceVar(&options.ConfigIDs, "config-id", nil, "Hosts for which to evaluate keepalived's @ conditions (default: all that they name)")
-	cmd.Flags().StringSliceVar(&hosts, "vrrp-host", nil, "Hosts of a floating address, as ADDRESS=FILE or ADDRESS=PRIORITY")
+	flags := cmd.Flags()
+	flags.StringVarP(&raw.format, "output", "o", "", "What to print: "+strings.Join(importFormats, ", "))
+	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(importFormats, cobra.ShellCompDirectiveNoFileComp))
+	flags.StringVar(&options.Pool, "pool", "default", "Name of the DirectorPool")
+	flags.StringSliceVar(&raw.marks, "fwmark", nil, "Traffic that the firewall marks, as MARK=ADDRESS:PORT[-PORT][/PROTOCOL]")
+	flags.StringSliceVar(&options.ConfigIDs, "config-id", nil,
+		"Hosts for which to evaluate keepalived's @ conditions (default: all that they name)")
+	flags.StringSliceVar(&raw.hosts, "vrrp-host", nil, "Hosts of a floating address, as ADDRESS=FILE or ADDRESS=PRIORITY[@INSTANCE]")
+	flags.StringSliceVar(&raw.checks, "vrrp-check", nil,
+		"TCP port to check, or icmp, for floating addresses without a usable script; ADDRESS=PORT replaces all scripts of that address")
+	flags.StringSliceVar(&raw.ranges, "range", nil, "Addresses for kube-vip's Services besides those of its ConfigMap, as a CIDR or FIRST-LAST")
 	return cmd
+}
+
+func (f importFlags) parse(files []string, options *importer.Options) (err error) {
+	if f.format != "" && !slices.Contains(importFormats, f.format) {
+		return fmt.Errorf("--output %q is not one of %s", f.format, strings.Join(importFormats, ", "))
+	}
+	options.Format = importer.Format(f.format)
+	for _, mark := range f.marks {
+		if err := options.Marks.Add(mark); err != nil {
+			return fmt.Errorf("--fwmark %w", err)
+		}
+	}
+	parseHost := func(text string) (model.Host, error) { return model.ParseHost(text, files) }
+	if options.Hosts, err = parseEach("--vrrp-host", f.hosts, parseHost); err != nil {
+		return err
+	}
+	if options.Checks, err = parseEach("--vrrp-check", f.checks, model.ParseCheck); err != nil {
+		return err
+	}
+	options.Ranges, err = parseEach("--range", f.ranges, kubevip.ParseRange)
+	return err
+}
+
+func parseEach[T any](flag string, texts []string, parse func(string) (T, error)) (values []T, err error) {
+	for _, text := range texts {
+		value, err := parse(strings.TrimSpace(text))
+		if err != nil {
+			return nil, fmt.Errorf("%s %w", flag, err)
+		}
+		values = append(values, value)
+	}
+	return values, nil
 }
 
 // runImport returns as soon as ctx ends. Reading, converting and writing to a pipe cannot be canceled,
@@ -91,27 +143,43 @@ func (s *session) writeImport(files []string, options importer.Options) error {
 	if err != nil {
 		return err
 	}
-	manifest, err := result.YAML()
+	output, err := result.Output()
 	if err != nil {
 		return err
 	}
-	if _, err := s.stdout.Write(manifest); err != nil {
+	if _, err := s.stdout.Write(output); err != nil {
 		return err
 	}
 	for _, line := range result.Messages() {
 		printLine(s.stderr, "%s", line)
 	}
 	failures := result.Report.Count(source.Error)
-	if result.Pool == nil && failures > 0 {
+	switch {
+	case len(output) > 0:
+	case result.Pool != nil && result.Format == importer.FormatVirtualServers:
+		return errors.New("the input has no virtual server; --output values prints all that it has")
+	case failures > 0:
 		return exitUnknown // The messages already give the cause.
-	}
-	if result.Pool == nil {
+	default:
 		return errors.New("the input has no virtual server or address pool that can be imported")
 	}
-	printLine(s.stderr, "VirtualServers: %d, errors: %d, warnings: %d. If DirectorPool %s exists, merge it with the output before you apply.",
-		len(result.VirtualServers), failures, result.Report.Count(source.Warning), result.Pool.Name)
+	printLine(s.stderr, "VirtualServers: %d, errors: %d, warnings: %d. %s",
+		len(result.VirtualServers), failures, result.Report.Count(source.Warning), nextStep(result))
 	if failures > 0 {
 		return exitNegative
 	}
 	return nil
+}
+
+// nextStep names what the chosen format leaves to do.
+func nextStep(result importer.Result) string {
+	switch {
+	case result.Format == importer.FormatVirtualServers:
+		return "They need the chart values of --output values."
+	case result.Format == importer.FormatManifest:
+		return fmt.Sprintf("If the chart creates DirectorPool %s, do not apply this output: use --output values.", result.Pool.Name)
+	case len(result.VirtualServers)+len(result.Drafts) > 0:
+		return "Merge the output into your values file, then apply that of --output virtualservers."
+	}
+	return "Merge the output into your values file."
 }

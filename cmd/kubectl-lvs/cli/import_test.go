@@ -24,12 +24,27 @@ func TestImport(t *testing.T) {
 		{"floating/proxy1.conf", 1, "weight: PRIORITY", "--vrrp-host 10.1.0.3=PRIORITY"},
 		{"floating/proxy1.conf --vrrp-host 10.1.0.3=70", 0, "weight: 70", "VirtualServers: 1,"},
 		{"floating/proxy1.conf --vrrp-host 10.1.0.3=256", 2, "", "from 1 to 255"},
+		{"floating/proxy1.conf --vrrp-host 10.1.0.3=70 --vrrp-check 10.1.0.50=443", 0, "port: 443", "--forward-local-clients"},
+		{"floating/proxy1.conf --vrrp-check 0", 2, "", "from 1 to 65535"},
+		{"classic/master.conf -o values --pool edge", 0, "\n  name: edge\n", "--output virtualservers"},
+		{"classic/master.conf -o virtualservers", 0, "kind: VirtualServer", "--output values"},
+		{"classic/master.conf -o json", 2, "", "is not one of"},
+		{"classic/master.conf --range 192.0.2.0/28", 2, "", "applies to kube-vip"},
+		{"metallb/metallb.yaml -o values", 0, "interface: eth1", "your values file"},
+		{"metallb/metallb.yaml -o virtualservers", 2, "", "no virtual server"},
+		{"kube-vip/pod.yaml", 1, "address: 192.0.2.100", "--range"},
+		{"kube-vip/pod.yaml --range 192.0.2.0/28", 0, "range:\n- 192.0.2.0/28", "from-kube-vip.md"},
+		{"kube-vip/pod.yaml --range 192.0.2.9-1", 2, "", "FIRST-LAST"},
+		{"kube-vip/pod.yaml -o manifest", 2, "", "use --output values"},
 		{"", 2, "", "is required"},
 	} {
 		var stdout, stderr strings.Builder
 		status := Run(t.Context(), strings.Fields("import --kubeconfig=missing "+tc.args), &stdout, &stderr)
 		if status != tc.status || !strings.Contains(stdout.String(), tc.stdout) || !strings.Contains(stderr.String(), tc.stderr) || status == 2 && stdout.Len() > 0 {
 			t.Errorf("want %+v, got the status %d:\n%s%s", tc, status, &stdout, &stderr)
+		}
+		if strings.Contains(tc.args, "-o v") && strings.Contains(stdout.String(), "kind: DirectorPool") {
+			t.Errorf("%s prints a pool that would replace the chart's", tc.args)
 		}
 	}
 }

@@ -1,5 +1,5 @@
-// Package importer converts the configuration of other load balancers to a DirectorPool and
-// VirtualServers. It uses no cluster and no network. Start with Import.
+// Package importer converts the configuration of other load balancers to a DirectorPool or its chart
+// values, and VirtualServers. It uses no cluster and no network. Start with Import.
 //
 // Package source reads the files, one package for each format parses them, and package model builds
 // the objects.
@@ -7,6 +7,7 @@ package importer
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -16,19 +17,28 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/ipvsadm"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/keepalived"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/kubevip"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/ldirectord"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/manifest"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/metallb"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/model"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
 )
+
+const defaultName = "default"
 
 // Options configure an import. The namespace and the pool default to "default".
 type Options struct {
 	model.Options
 	// ConfigIDs are the hosts for which keepalived's conditions are evaluated.
 	ConfigIDs []string
+	// Ranges are further addresses for kube-vip's Services.
+	Ranges []v1alpha1.AddressRange
+	// Format defaults to FormatValues if all input is kube-vip's, and otherwise to FormatManifest.
+	Format Format
 	// FS holds the files. Stdin is the file "-".
 	FS    fs.FS
 	Stdin io.Reader
@@ -38,13 +48,14 @@ type Options struct {
 type Result struct {
 	model.Objects
 	Report source.Report
+	Format Format
 }
 
 // Import converts files, which may have different formats. The result does not depend on their
 // order. An error means that a file is unreadable, has no known format or exceeds a limit.
 func Import(names []string, options Options) (Result, error) {
-	options.Namespace = cmp.Or(options.Namespace, "default")
-	options.Pool = cmp.Or(options.Pool, "default")
+	options.Namespace = cmp.Or(options.Namespace, defaultName)
+	options.Pool = cmp.Or(options.Pool, defaultName)
 	for _, name := range []string{options.Namespace, options.Pool} {
 		if len(validation.IsDNS1123Label(name)) > 0 {
 			return Result{}, fmt.Errorf("%q cannot name a namespace or a pool: use at most 63 lowercase letters, digits and hyphens", name)
@@ -56,13 +67,42 @@ func Import(names []string, options Options) (Result, error) {
 			return Result{}, err
 		}
 	}
-	if len(r.manifests) > 0 {
-		if err := r.add(metallb.Read(r.manifests, r.report)); err != nil {
-			return Result{}, err
-		}
+	kubeVIP := r.readObjects()
+	if kubeVIP == nil && len(options.Ranges) > 0 {
+		return Result{}, errors.New("--range applies to kube-vip, which the input does not contain")
 	}
 	objects, err := model.Build(r.configs, options.Options, r.report)
-	return Result{objects, r.report}, err
+	result := Result{Objects: objects, Report: r.report, Format: cmp.Or(options.Format, FormatManifest)}
+	if result.Pool == nil {
+		return result, err
+	}
+	var servicesPos, kubeVIPPos source.Pos
+	if i := slices.IndexFunc(r.configs, func(c *model.Config) bool { return len(c.Pool.Allow) > 0 }); i >= 0 {
+		servicesPos = r.configs[i].Pos
+	}
+	if kubeVIP != nil {
+		kubeVIPPos = kubeVIP.Pos
+	}
+	if kubeVIP != nil && len(r.configs) == 1 {
+		result.Format = cmp.Or(options.Format, FormatValues)
+	}
+	result.reportChartValues(servicesPos, kubeVIPPos)
+	return result, nil
+}
+
+// readObjects converts the Kubernetes objects. It returns kube-vip's configuration, if there is one.
+func (r *reader) readObjects() *model.Config {
+	metalLB, others := metallb.Read(r.objects, r.report)
+	kubeVIP, others := kubevip.Read(others, r.Ranges, r.report)
+	for _, o := range others {
+		manifest.ReportOther(o, r.report)
+	}
+	for _, config := range []*model.Config{metalLB, kubeVIP} {
+		if config != nil {
+			r.configs = append(r.configs, config)
+		}
+	}
+	return kubeVIP
 }
 
 type reader struct {
@@ -70,8 +110,8 @@ type reader struct {
 	loader  source.Loader
 	report  source.Report
 	configs []*model.Config
-	// manifests are read together, after the other files.
-	manifests []source.File
+	// objects are converted together, after the other files.
+	objects []manifest.Object
 }
 
 // The first line that matches one of these determines the format of a file.
@@ -104,13 +144,18 @@ func (r *reader) read(name string) (err error) {
 		case ipvsadmLine.MatchString(line):
 			return r.add(ipvsadm.Read(file, r.report))
 		case manifestLine.MatchString(line):
-			r.manifests = append(r.manifests, file)
+			objects, err := manifest.Decode(file)
+			if err != nil {
+				return fmt.Errorf("%s: %w", file.Name, err)
+			}
+			r.objects = append(r.objects, objects...)
 			return nil
 		case strings.HasPrefix(line, "IP Virtual Server version"):
 			return fmt.Errorf("%s: this is the output of ipvsadm -L; use that of ipvsadm -S -n", at)
 		}
 	}
-	return fmt.Errorf("%s: not a keepalived.conf, an ldirectord.cf, the output of ipvsadm -S or a MetalLB manifest", file.Name)
+	return fmt.Errorf("%s: not a keepalived.conf, an ldirectord.cf, the output of ipvsadm -S or a manifest of MetalLB or kube-vip; "+
+		"instead of Helm values, import the output of helm get manifest", file.Name)
 }
 
 func (r *reader) add(config *model.Config, err error) error {

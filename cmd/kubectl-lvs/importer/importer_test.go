@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"os"
 	"regexp"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/importertest"
@@ -22,7 +24,10 @@ import (
 
 var update = flag.Bool("update", false, "rewrite testdata/*.golden")
 
-var examples = []string{"classic", "features", "misread", "floating", "floating-shared", "ldirectord", "ipvsadm", "metallb", "metallb-bgp"}
+var examples = []string{
+	"classic", "features", "misread", "floating", "floating-shared", "ldirectord", "ipvsadm",
+	"metallb", "metallb-bgp", "kube-vip", "kube-vip-bgp",
+}
 
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -45,14 +50,14 @@ func example(name string) (files fstest.MapFS, names []string) {
 	return files, names
 }
 
-// describe returns the messages, the IPVS table and the manifest.
+// describe returns the messages, the IPVS table and the output.
 func describe(t *testing.T, result importer.Result) string {
 	t.Helper()
 	table, err := importertest.Table(result)
 	if err != nil {
 		t.Error(err)
 	}
-	return strings.Join(slices.Concat(result.Messages(), table, []string{string(must(result.YAML()))}), "\n")
+	return strings.Join(slices.Concat(result.Messages(), table, []string{string(must(result.Output()))}), "\n")
 }
 
 func TestExamples(t *testing.T) {
@@ -98,7 +103,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		},
 	} {
 		for _, name := range examples {
-			if strings.HasPrefix(name, "metallb") && strings.HasPrefix(variant, "layout") {
+			if (strings.HasPrefix(name, "metallb") || strings.HasPrefix(name, "kube-vip")) && strings.HasPrefix(variant, "layout") {
 				continue // Layout is part of YAML's syntax.
 			}
 			t.Run(variant+"/"+name, func(t *testing.T) {
@@ -108,7 +113,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 					file.Data = []byte(change(string(file.Data)))
 				}
 				got := must(importer.Import(names, importertest.Options(files)))
-				if diff := cmp.Diff(want.Objects, got.Objects); diff != "" || got.Report.Count(source.Error) != want.Report.Count(source.Error) {
+				if diff := cmp.Diff(want.Objects, got.Objects, cmpopts.EquateComparable(netip.Addr{})); diff != "" || got.Report.Count(source.Error) != want.Report.Count(source.Error) {
 					t.Errorf("(-want +got):\n%s\n%s", diff, strings.Join(got.Messages(), "\n"))
 				}
 			})
@@ -200,6 +205,7 @@ func TestRefusals(t *testing.T) {
 		{"virtual_server_group g {\n~SEQ(P, 99) 10.0.0.0/20 $P\n}\nvirtual_server group g { " + server(5, ""), "10000 virtual servers"},
 		{"kind: List\nitems: &a [{kind: List, items: *a}]", "1000 objects"},
 		{"kind: [", "line "},
+		{"kind: Pod\n{% if bgp %}\nspec: {}", "line 2: it contains a variable"},
 	} {
 		if _, err := importertest.Import(tc.input); err == nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("importing %.60q: got the error %v, want %q", tc.input, err, tc.want)

@@ -2,6 +2,7 @@ package importer_test
 
 import (
 	"fmt"
+	"hash/crc32"
 	"regexp"
 	"strings"
 	"testing"
@@ -20,8 +21,13 @@ func expect(t *testing.T, result importer.Result, errors int, pattern string) {
 	}
 }
 
-func manifest(kind, spec string) string {
-	return fmt.Sprintf("---\napiVersion: metallb.io/v1beta1\nkind: %s\nmetadata: {name: b}\nspec: {%s}\n", kind, spec)
+// object returns an object of MetalLB named b. An advertisement gets a name for each spec.
+func object(kind, spec string) string {
+	name := "b"
+	if strings.HasSuffix(kind, "Advertisement") {
+		name = fmt.Sprintf("b%x", crc32.ChecksumIEEE([]byte(spec)))
+	}
+	return fmt.Sprintf("---\napiVersion: metallb.io/v1beta1\nkind: %s\nmetadata: {name: %s}\nspec: {%s}\n", kind, name, spec)
 }
 
 func configMap(config string) string {
@@ -35,9 +41,9 @@ func TestSeverities(t *testing.T) {
 		twoSyncs = "vrrp_instance z { lvs_sync_daemon_interface bond0 }\nvrrp_instance a { lvs_sync_daemon_interface bond1 }\n"
 	)
 	one := server(5, "")
-	routed := addressPool + manifest("BGPAdvertisement", "")
+	routed := addressPool + object("BGPAdvertisement", "")
 	zone := func(name, pool string) string {
-		return manifest("L2Advertisement", "ipAddressPools: ["+pool+"], nodeSelectors: [{matchLabels: {zone: "+name+"}}]")
+		return object("L2Advertisement", "ipAddressPools: ["+pool+"], nodeSelectors: [{matchLabels: {zone: "+name+"}}]")
 	}
 	east := addressPool + zone("east", "a")
 	for _, tc := range []struct {
@@ -58,17 +64,44 @@ func TestSeverities(t *testing.T) {
 		{"old manual pool", configMap("address-pools: [{protocol: layer2, auto-assign: false, addresses: [10.0.0.8/30]}]"), 0, `OnRequest`},
 		{"old BGP", configMap("peers: [{}]\naddress-pools: [{protocol: bgp}]"), 2, `configmaptocrs`},
 		{"other ConfigMap", addressPool + configMap("a: b"), 0, `note: ConfigMap`},
-		{"variable", manifest("IPAddressPool", `addresses: ["${FIRST}-${LAST}"]`), 1, `render.*kubectl get`},
-		{"VRF", routed + manifest("BGPPeer", peer+"red"), 2, `BGPPeer b is not imported: it is in a VRF`},
-		{"empty fields", routed + manifest("BGPPeer", peer+`"", interface: ""`), 0, `address: 10.0.0.1`},
+		{"variable", object("IPAddressPool", `addresses: ["${FIRST}-${LAST}"]`), 1, `render.*kubectl get`},
+		{"VRF", routed + object("BGPPeer", peer+"red"), 2, `BGPPeer b is not imported: it is in a VRF`},
+		{"empty fields", routed + object("BGPPeer", peer+`"", interface: ""`), 0, `address: 10.0.0.1`},
 		{"union", east + zone("west", "a"), 0, `In\s+values:\s+- east\s+- west`},
 		{"unused advertisement", east + zone("west", "gone"), 0, `zone: east`},
-		{"nodes by pool", east + zone("west", "b") + manifest("IPAddressPool", "addresses: [10.0.0.8/30]"), 2, `has one selector`},
+		{"nodes by pool", east + zone("west", "b") + object("IPAddressPool", "addresses: [10.0.0.8/30]"), 2, `has one selector`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			expect(t, must(importertest.Import(tc.input)), tc.errors, tc.want)
 		})
 	}
+}
+
+func TestObjectsBesidePools(t *testing.T) {
+	other := func(version, kind, spec string) string {
+		return fmt.Sprintf("%s---\napiVersion: %s\nkind: %s\nspec: {%s}\n", addressPool, version, kind, spec)
+	}
+	overlay := "---\n" + strings.Replace(addressPool, "192.0.2.8", "10.0.0.8", 1)
+	l2 := func(spec string) string {
+		return "---\napiVersion: metallb.io/v1beta1\nkind: L2Advertisement\nmetadata: {name: l2}\nspec: {" + spec + "}\n"
+	}
+	const onlyOverlay = `allow:\n  - addresses:\n    - 10.0.0.8/30\n    name: a\n    services: Automatic\n  nodeSelector`
+	expectAll(t, map[string]importCase{
+		"chart values":        {addressPool, 0, `warning: [^\n]*services.enabled=true and services.withoutClass=true`},
+		"base and overlay":    {addressPool + overlay, 1, `f:1: error: [^\n]*differs from f:7.*` + onlyOverlay},
+		"equal definitions":   {overlay + overlay, 0, onlyOverlay},
+		"advertisement twice": {addressPool + l2("") + l2("interfaces: [eth1]"), 1, `L2Advertisement "l2".*name: eth1`},
+		"old and new pool":    {overlay + configMap("address-pools: [{name: a, protocol: layer2, addresses: [10.0.1.8/30]}]"), 1, onlyOverlay},
+		"overlap":             {addressPool + object("IPAddressPool", "addresses: [192.0.2.9-192.0.2.20]"), 0, `a and b overlap`},
+		"alias twice":         {addressPool + object("Community", `communities: [{name: c, value: "1:1"}, {name: c, value: "1:2"}]`), 1, `two values`},
+		"class": {
+			other("v1", "Pod", "containers: [{image: metallb/controller, args: [--lb-class=own]}]"), 0,
+			`services.extraClasses={own} and services.withoutClass=false`,
+		},
+		"Cilium's pool":    {other("cilium.io/v2", "CiliumLoadBalancerIPPool", ""), 1, `add its addresses`},
+		"kube-vip's chart": {other("helm.cattle.io/v1", "HelmChart", "chart: kube-vip"), 1, `installs kube-vip`},
+		"MetalLB's chart":  {other("helm.cattle.io/v1", "HelmChart", "chart: metallb"), 0, `warning: HelmChart`},
+	})
 }
 
 func TestScatteredServers(t *testing.T) {

@@ -11,16 +11,44 @@ import (
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
 )
 
+// Format selects the part of a Result to print.
+type Format string
+
+const (
+	// FormatManifest is the DirectorPool and the VirtualServers.
+	FormatManifest Format = "manifest"
+	// FormatValues is the chart values, which replace the DirectorPool.
+	FormatValues Format = "values"
+	// FormatVirtualServers complements FormatValues.
+	FormatVirtualServers Format = "virtualservers"
+)
+
+// Output returns the result in its format. It is empty if the result has nothing of that format.
+func (r Result) Output() ([]byte, error) {
+	switch r.Format {
+	case FormatValues:
+		return r.Values()
+	case FormatVirtualServers:
+		return r.appendVirtualServers(nil)
+	default:
+		return r.YAML()
+	}
+}
+
 // YAML returns the objects as a manifest. It contains no file names or times, so that equivalent
 // input gives identical output.
 func (r Result) YAML() ([]byte, error) {
-	if r.Pool == nil {
+	if r.Pool == nil || len(r.Pool.Spec.Allow) == 0 {
 		return nil, nil
 	}
 	out, err := yaml.Marshal(r.Pool)
 	if err != nil {
 		return nil, err
 	}
+	return r.appendVirtualServers(out)
+}
+
+func (r Result) appendVirtualServers(out []byte) ([]byte, error) {
 	for i, vs := range slices.Concat(r.VirtualServers, r.Drafts) {
 		data, err := yaml.Marshal(&vs)
 		if err != nil {
@@ -44,7 +72,7 @@ var placeholders = strings.NewReplacer(
 // commentOut turns a draft into a comment. Its heading remains a comment when the user uncomments all lines.
 func commentOut(document string) string {
 	var out strings.Builder
-	out.WriteString("# # Incomplete: resolve the errors of the import, then uncomment this VirtualServer.\n")
+	out.WriteString("# # Incomplete: import again with the flags that the errors name, or complete and uncomment this VirtualServer.\n")
 	for line := range strings.Lines(placeholders.Replace(document)) {
 		out.WriteString("# " + line)
 	}

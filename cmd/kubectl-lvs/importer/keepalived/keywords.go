@@ -56,7 +56,7 @@ const (
 	onlyProcess       = "it configures keepalived's own processes"
 )
 
-// keywords covers keepalived 2.4. TestGuide writes the tables of docs/guides/from-keepalived.md from it.
+// keywords covers keepalived 2.4. TestReference writes the tables of docs/reference/keepalived.md from it.
 var keywords = slices.Concat(serverKeywords, checkKeywords, vrrpKeywords, notificationKeywords, globalKeywords)
 
 var index = func() map[string][]*keyword {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -118,25 +119,36 @@ func readScript(block *node) (s script) {
 	for _, child := range n.settings("weight") {
 		s.setWeight(child.arg(0), child.arg(1))
 	}
+	s.tracker.Timing = readTiming(n)
 	commands := n.all("script")
-	if len(commands) != 1 || len(commands[0].args) != 1 {
+	if len(commands) != 1 {
 		return s
 	}
+	s.tracker.Command = strings.Join(commands[0].args, " ")
 	probe, ok := trackscript.Parse(commands[0].arg(0))
-	if !ok {
+	if !ok || len(commands[0].args) != 1 {
 		return s
 	}
-	check := &probe.Check
+	check := *s.tracker.Timing
+	check.Type = probe.Check.Type
+	check.Port = probe.Check.Port
+	check.HTTP = probe.Check.HTTP
+	check.TLS = probe.Check.TLS
+	check.Timeout.Duration = min(check.Timeout.Duration, cmp.Or(probe.Check.Timeout.Duration, check.Timeout.Duration))
+	s.tracker.Check = &check
+	s.tracker.Target = probe.Target
+	return s
+}
+
+func readTiming(n *node) *v1alpha1.HealthCheck {
+	check := &v1alpha1.HealthCheck{}
 	check.Interval.Duration = n.duration("interval", time.Second, time.Millisecond)
 	check.RetryInterval = check.Interval
-	timeout := cmp.Or(n.duration("timeout", 0, 0), check.Interval.Duration)
-	check.Timeout.Duration = min(timeout, cmp.Or(check.Timeout.Duration, timeout))
+	check.Timeout.Duration = cmp.Or(n.duration("timeout", 0, 0), check.Interval.Duration)
 	check.FailureThreshold = n.integer("fall", 1, 1, math.MaxInt32)
 	check.SuccessThreshold = n.integer("rise", 1, 1, math.MaxInt32)
 	if n.has("init_fail") {
 		check.InitialState = v1alpha1.InitialStateDown
 	}
-	s.tracker.Check = check
-	s.tracker.Target = probe.Target
-	return s
+	return check
 }

@@ -71,10 +71,13 @@ func readVRRP(root *node, instances []*node, defined scripts, config *model.Conf
 		}
 		refresh = n.integer("garp_master_refresh", refresh, 0, maxRefresh)
 		instance := &model.Instance{Pos: n.pos, File: config.Pos.File, Priority: priority, Preemption: preemption, Trackers: trackers[n.arg(0)]}
+		instance.Name = n.arg(0)
+		instance.Master = n.text("state", "") == "MASTER"
 		instance.NoAccept = slices.ContainsFunc(n.children, func(child *node) bool { return child.name == "no_accept" })
 		readHosts(n, instance)
 		for _, address := range readAddresses(n) {
 			address.Instance = instance
+			instance.HasGlobalAddress = instance.HasGlobalAddress || address.Prefix.Addr().IsGlobalUnicast()
 			if err := config.AddFloating(address); err != nil {
 				return err
 			}
@@ -91,7 +94,8 @@ func readVRRP(root *node, instances []*node, defined scripts, config *model.Conf
 
 func readHosts(n *node, instance *model.Instance) {
 	parse := func(at *node, text string) netip.Addr {
-		addr, err := netip.ParseAddr(text)
+		host, _, _ := strings.Cut(text, "/") // keepalived ignores a prefix length.
+		addr, err := netip.ParseAddr(host)
 		if err != nil {
 			at.warnf("%.60q is not an IP address, and is ignored", text)
 		}

@@ -3,29 +3,31 @@ package metallb
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/manifest"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/model"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
 )
 
 // advertisement is an L2Advertisement, or the same fields of a BGPAdvertisement.
 type advertisement struct {
-	object
+	manifest.Object
 	pools, interfaces    []string
 	poolSelectors, nodes selectors
 }
 
-func (a advertisement) selects(pool object) bool {
+func (a advertisement) selects(pool manifest.Object) bool {
 	return len(a.pools)+len(a.poolSelectors) == 0 || slices.Contains(a.pools, pool.Metadata.Name) || a.poolSelectors.match(pool.Metadata.Labels)
 }
 
 type reader struct {
 	source.Report
-	pools          []pool
+	pools []pool
+	// legacyPools come from a ConfigMap.
+	legacyPools    []pool
 	advertisements []advertisement
 	routes         []routes
 	peers          []peer
@@ -36,28 +38,36 @@ type reader struct {
 	hasAdvertisements bool
 }
 
-// Read parses one or more manifests, whose objects may refer to each other.
-func Read(files []source.File, report source.Report) (*model.Config, error) {
+// Read converts MetalLB's objects, which may refer to each other, and returns the others. The Config is nil
+// if no object is MetalLB's.
+func Read(objects []manifest.Object, report source.Report) (config *model.Config, others []manifest.Object) {
 	r := reader{Report: report, profiles: map[string]*v1alpha1.BFD{}, aliases: map[string]string{}}
-	for _, file := range files {
-		objects, err := decode(file)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", file.Name, err)
-		}
-		for _, o := range objects {
-			r.add(o)
+	var own []manifest.Object
+	for _, o := range objects {
+		if strings.HasPrefix(o.APIVersion, "metallb.io/") || isLegacyConfig(o) {
+			own = append(own, o)
+		} else {
+			others = append(others, o)
 		}
 	}
-	config := &model.Config{Pos: source.Pos{File: files[0].Name, Line: 1}}
+	if len(own) == 0 {
+		return nil, others
+	}
+	for _, o := range manifest.Distinct(own, report) {
+		r.add(o)
+	}
+	r.addLegacyPools()
+	r.reportOverlaps()
+	config = &model.Config{Pos: own[0].Pos, Chart: classes(others)}
 	slices.SortStableFunc(r.pools, func(a, b pool) int {
 		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.Metadata.Name, b.Metadata.Name))
 	})
 	config.Pool.BGP = r.readBGP()
 	for _, p := range r.pools {
 		if !r.hasAdvertisements {
-			r.Warnf(p.pos, "the input has no advertisements; assuming that MetalLB announces this pool in layer 2 mode")
-		} else if !slices.ContainsFunc(r.advertisements, func(a advertisement) bool { return a.selects(p.object) }) {
-			r.Warnf(p.pos, "IPAddressPool %s is not imported, so Services get no addresses from it: no advertisement selects it", p.Metadata.Name)
+			r.Warnf(p.Pos, "the input has no advertisements; assuming that MetalLB announces this pool in layer 2 mode")
+		} else if !slices.ContainsFunc(r.advertisements, func(a advertisement) bool { return a.selects(p.Object) }) {
+			r.Warnf(p.Pos, "IPAddressPool %s is not imported, so Services get no addresses from it: no advertisement selects it", p.Metadata.Name)
 			continue
 		}
 		rules := r.appendRules(config.Pool.Allow, p)
@@ -66,24 +76,39 @@ func Read(files []source.File, report source.Report) (*model.Config, error) {
 		}
 	}
 	r.readPlacement(&config.Pool)
-	return config, nil
+	return config, others
 }
 
-func (r *reader) add(o object) {
+// classes returns the Services that MetalLB handles: those without a class, unless a workload has --lb-class.
+func classes(objects []manifest.Object) model.Chart {
+	for _, o := range objects {
+		pod, _ := o.Pod()
+		for _, c := range pod.Containers {
+			for _, arg := range c.Args {
+				if class, found := strings.CutPrefix(arg.Value, "--lb-class="); found && class != "" && strings.Contains(c.Image, "metallb") {
+					return model.Chart{ExtraClasses: []string{class}}
+				}
+			}
+		}
+	}
+	return model.Chart{WithoutClass: true}
+}
+
+func (r *reader) add(o manifest.Object) {
 	reason := "only MetalLB's pools, advertisements and BGP settings are read"
-	switch group, _, _ := strings.Cut(o.APIVersion, "/"); group + "/" + o.Kind {
+	switch o.Type() {
 	case "metallb.io/IPAddressPool":
-		p := pool{object: o, autoAssign: true}
-		if o.readSpec(map[string]any{
+		p := pool{Object: o, autoAssign: true}
+		if o.ReadSpec(map[string]any{
 			"addresses": &p.addresses, "autoAssign": &p.autoAssign, "avoidBuggyIPs": &p.avoidBuggyIPs, "serviceAllocation": &p.allocation,
 		}, r.Report) {
 			r.pools = append(r.pools, p)
 		}
 		return
 	case "metallb.io/L2Advertisement":
-		a := advertisement{object: o}
+		a := advertisement{Object: o}
 		r.hasAdvertisements = true
-		if o.readSpec(map[string]any{
+		if o.ReadSpec(map[string]any{
 			"ipAddressPools": &a.pools, "ipAddressPoolSelectors": &a.poolSelectors, "nodeSelectors": &a.nodes, "interfaces": &a.interfaces,
 		}, r.Report) {
 			r.advertisements = append(r.advertisements, a)
@@ -106,11 +131,6 @@ func (r *reader) add(o object) {
 		return
 	case "metallb.io/AddressPool":
 		reason = "convert MetalLB's old configuration to IPAddressPools first"
-	default:
-		if o.Kind != "" && group != "" && group != "metallb.io" {
-			r.Notef(o.pos, "%.40s %.60q is not imported: %s", o.Kind, o.Metadata.Name, reason)
-			return
-		}
 	}
-	r.Errorf(o.pos, "%.40s %.60q is not imported: %s", cmp.Or(o.Kind, "object"), o.Metadata.Name, reason)
+	r.Errorf(o.Pos, "%.40s %.60q is not imported: %s", cmp.Or(o.Kind, "object"), o.Metadata.Name, reason)
 }

@@ -20,12 +20,12 @@ func (r *reader) readPlacement(spec *v1alpha1.DirectorPoolSpec) {
 		if len(nodes) == 1 {
 			spec.NodeSelector = nodes[0]
 		} else if len(a.nodes) > 0 {
-			r.Errorf(a.at("nodeSelectors"), "nodeSelectors is not imported: a DirectorPool has one selector; create one pool for each set of nodes")
+			r.Errorf(a.At("nodeSelectors"), "nodeSelectors is not imported: a DirectorPool has one selector; create one pool for each set of nodes")
 		}
 		if sameInterfaces && len(a.interfaces) == 1 && model.IsInterface(a.interfaces[0]) {
 			spec.Interface = &v1alpha1.Interface{Name: a.interfaces[0]}
 		} else if len(a.interfaces) > 0 {
-			r.Warnf(a.at("interfaces"), "interfaces is not imported: each VIP is announced on the interface whose network contains it")
+			r.Warnf(a.At("interfaces"), "interfaces is not imported: each VIP is announced on the interface whose network contains it")
 		}
 	}
 }
@@ -35,10 +35,10 @@ func (r *reader) usedAdvertisements() (used []advertisement) {
 	for _, a := range r.advertisements {
 		for _, name := range a.pools {
 			if !slices.ContainsFunc(r.pools, func(p pool) bool { return p.Metadata.Name == name }) {
-				r.Warnf(a.at("ipAddressPools"), "the input has no valid IPAddressPool %.60q", name)
+				r.Warnf(a.At("ipAddressPools"), "the input has no valid IPAddressPool %.60q", name)
 			}
 		}
-		if slices.ContainsFunc(r.pools, func(p pool) bool { return a.selects(p.object) }) {
+		if slices.ContainsFunc(r.pools, func(p pool) bool { return a.selects(p.Object) }) {
 			used = append(used, a)
 		}
 	}
@@ -64,7 +64,7 @@ func (r *reader) commonNodes() (common selectors) {
 // nodesOf returns the union of the nodes in a pool's advertisements, as MetalLB does, or nil without any.
 func (r *reader) nodesOf(p pool, kind string) (union selectors) {
 	for _, a := range r.advertisements {
-		if a.Kind != kind || !a.selects(p.object) {
+		if a.Kind != kind || !a.selects(p.Object) {
 			continue
 		}
 		if len(a.nodes) == 0 {

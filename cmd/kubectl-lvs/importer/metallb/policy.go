@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/model"
 )
 
 // The limits of a DirectorPool.
@@ -33,6 +34,9 @@ func (r *reader) addPolicy(to *v1alpha1.BGP, p pool) bool {
 			continue
 		}
 		policy := r.policyOf(p, is6)
+		if policy.Announce != v1alpha1.AnnounceL2 {
+			model.ReportUnreached(r.Report, p.Pos, to, policy, byFamily[is6][0])
+		}
 		if len(policy.Peers) == len(to.Peers) {
 			policy.Peers = nil
 		}
@@ -41,7 +45,7 @@ func (r *reader) addPolicy(to *v1alpha1.BGP, p pool) bool {
 		}
 	}
 	if len(ranges) > maxRanges {
-		r.Errorf(p.pos, "IPAddressPool %s is not imported: spec.bgp.ranges would exceed %d entries", p.Metadata.Name, maxRanges)
+		r.Errorf(p.Pos, "IPAddressPool %s is not imported: spec.bgp.ranges would exceed %d entries", p.Metadata.Name, maxRanges)
 		return false
 	}
 	to.Ranges = ranges
@@ -87,7 +91,7 @@ func (r *reader) policyOf(p pool, is6 bool) v1alpha1.BGPRange {
 		policy.Aggregate.IPv4PrefixLength = aggregates[0].length4
 	}
 	if len(hosts) == 0 {
-		r.Warnf(p.pos,
+		r.Warnf(p.Pos,
 			"the peers of IPAddressPool %s will also receive host routes, which select the directors; they get the community no-advertise",
 			p.Metadata.Name)
 		policy.Peers = covering.Peers
@@ -107,13 +111,13 @@ func (r *reader) routesOf(p pool, is6 bool) (hosts, aggregates []*routes) {
 	}
 	for i := range r.routes {
 		switch a := &r.routes[i]; {
-		case len(a.receivers) == 0 || !a.selects(p.object):
+		case len(a.receivers) == 0 || !a.selects(p.Object):
 		case hostBits(a) == 0:
 			hosts = append(hosts, a)
 		case len(aggregates) == 0 || hostBits(a) == hostBits(aggregates[0]):
 			aggregates = append(aggregates, a)
 		default:
-			r.Errorf(a.pos, "this aggregate is not imported for IPAddressPool %s: a range has one aggregation length", p.Metadata.Name)
+			r.Errorf(a.Pos, "this aggregate is not imported for IPAddressPool %s: a range has one aggregation length", p.Metadata.Name)
 		}
 	}
 	return hosts, aggregates
@@ -140,12 +144,12 @@ func (r *reader) combine(p pool, all []*routes) (merged v1alpha1.BGPRange) {
 		differs = differs || preferences[name] != merged.LocalPreference || !slices.Equal(communities[name], merged.Communities)
 	}
 	if differs {
-		r.Errorf(p.pos,
+		r.Errorf(p.Pos,
 			"the advertisements of IPAddressPool %s differ, but all peers of a range get all communities and the first localPref",
 			p.Metadata.Name)
 	}
 	if len(merged.Communities) > maxCommunities {
-		r.Errorf(p.pos, "only %d communities are imported for IPAddressPool %s", maxCommunities, p.Metadata.Name)
+		r.Errorf(p.Pos, "only %d communities are imported for IPAddressPool %s", maxCommunities, p.Metadata.Name)
 		merged.Communities = merged.Communities[:maxCommunities]
 	}
 	return merged

@@ -1,11 +1,8 @@
 package metallb
 
 import (
-	"cmp"
-	"fmt"
 	"math"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,13 +10,15 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/manifest"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/model"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
 	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
 
 // pool is an IPAddressPool.
 type pool struct {
-	object
+	manifest.Object
 	addresses                 []string
 	autoAssign, avoidBuggyIPs bool
 	allocation                struct {
@@ -50,7 +49,7 @@ func (r *reader) appendRules(rules []v1alpha1.AllowRule, p pool) []v1alpha1.Allo
 	lists := slices.Collect(slices.Chunk(r.ranges(p), model.MaxRuleAddresses))
 	count := len(lists) * len(namespaces) * len(services)
 	if len(rules)+count > model.MaxRules {
-		r.Errorf(p.pos, "IPAddressPool %s is not imported: spec.allow would exceed %d entries", p.Metadata.Name, model.MaxRules)
+		r.Errorf(p.Pos, "IPAddressPool %s is not imported: spec.allow would exceed %d entries", p.Metadata.Name, model.MaxRules)
 		return rules
 	}
 	taken := func(name string) bool {
@@ -58,7 +57,7 @@ func (r *reader) appendRules(rules []v1alpha1.AllowRule, p pool) []v1alpha1.Allo
 	}
 	for i := range count {
 		rule := v1alpha1.AllowRule{
-			Name: freeName(p.Metadata.Name, taken), Services: v1alpha1.ServicesOnRequest,
+			Name: model.FreeName(p.Metadata.Name, taken), Services: v1alpha1.ServicesOnRequest,
 			Addresses: lists[i%len(lists)], NamespaceSelector: namespaces[i/len(lists)%len(namespaces)],
 		}
 		if p.autoAssign {
@@ -68,34 +67,22 @@ func (r *reader) appendRules(rules []v1alpha1.AllowRule, p pool) []v1alpha1.Allo
 			rule.ServiceSelector = &services[i/len(lists)/len(namespaces)]
 		}
 		if rule.Name != p.Metadata.Name {
-			r.Warnf(p.pos, "IPAddressPool %s needs an entry named %s; Services that request the pool by name do not use that entry", p.Metadata.Name, rule.Name)
+			r.Warnf(p.Pos, "IPAddressPool %s needs an entry named %s; Services that request the pool by name do not use that entry", p.Metadata.Name, rule.Name)
 		}
 		rules = append(rules, rule)
 	}
 	return rules
 }
 
-var notInLabel = regexp.MustCompile(`[^-a-z0-9]`)
-
-// freeName returns a DNS label that is not taken.
-func freeName(name string, taken func(string) bool) string {
-	base := cmp.Or(strings.Trim(fmt.Sprintf("%.63s", notInLabel.ReplaceAllString(strings.ToLower(name), "-")), "-"), "pool")
-	name = base
-	for i := 2; taken(name); i++ {
-		name = fmt.Sprintf("%.60s-%d", base, i)
-	}
-	return name
-}
-
 // ranges returns a pool's addresses in the canonical form that the API requires.
 func (r *reader) ranges(p pool) (ranges []v1alpha1.AddressRange) {
 	seen := map[string]bool{}
 	if len(p.addresses) == 0 {
-		r.Warnf(p.pos, "IPAddressPool %s is not imported: it has no addresses", p.Metadata.Name)
+		r.Warnf(p.Pos, "IPAddressPool %s is not imported: it has no addresses", p.Metadata.Name)
 	}
 	for _, text := range p.addresses {
-		if hasVariable(text) {
-			r.Errorf(p.at("addresses"), "%.100q is not imported: %s", text, unrendered)
+		if manifest.HasVariable(text) {
+			r.Errorf(p.At("addresses"), "%.100q is not imported: %s", text, manifest.Unrendered)
 			continue
 		}
 		text = strings.ReplaceAll(text, " ", "")
@@ -105,18 +92,45 @@ func (r *reader) ranges(p pool) (ranges []v1alpha1.AddressRange) {
 		}
 		span, err := iprange.Parse(text)
 		if err != nil || span.Size() == 0 {
-			r.Errorf(p.at("addresses"), "%.100q is not imported: it is neither a CIDR nor an ascending range FIRST-LAST", text)
+			r.Errorf(p.At("addresses"), "%.100q is not imported: it is neither a CIDR nor an ascending range FIRST-LAST", text)
 			continue
 		}
 		if !prefix.IsValid() {
 			text = span.String()
 		}
 		if last := int64(span.First().As16()[15]); !p.avoidBuggyIPs && span.First().Is4() && (last == 0 || last+span.Size() > 255) {
-			r.Warnf(p.at("addresses"), "addresses that end in .0 or .255 are assigned only on request")
+			r.Warnf(p.At("addresses"), "addresses that end in .0 or .255 are assigned only on request")
 		}
 		if !seen[text] {
 			seen[text], ranges = true, append(ranges, v1alpha1.AddressRange(text))
 		}
 	}
 	return ranges
+}
+
+// reportOverlaps warns of pools that share addresses. MetalLB refuses those, so the input is not what it runs with.
+func (r *reader) reportOverlaps() {
+	type owned struct {
+		iprange.Range
+		owner *pool
+	}
+	var spans []owned
+	// Invalid ranges matter only in the pools that are imported.
+	quiet := reader{Report: source.Report{}}
+	for i := range r.pools {
+		for _, span := range iprange.ParseAll(quiet.ranges(r.pools[i])) {
+			spans = append(spans, owned{span, &r.pools[i]})
+		}
+	}
+	slices.SortStableFunc(spans, func(a, b owned) int { return a.First().Compare(b.First()) })
+	var highest owned
+	for _, span := range spans {
+		if highest.Contains(span.First()) && highest.owner != span.owner {
+			r.Warnf(span.owner.Pos, "IPAddressPools %s and %s overlap, which MetalLB refuses; check that both belong to this cluster",
+				highest.owner.Metadata.Name, span.owner.Metadata.Name)
+		}
+		if highest.Last().Less(span.Last()) {
+			highest = span
+		}
+	}
 }

@@ -18,7 +18,7 @@ func (r *reader) rackLabel(peers []v1alpha1.BGPPeer) string {
 	if !routersDiffer(peers) {
 		return ""
 	}
-	at := r.peers[slices.IndexFunc(r.peers, func(p peer) bool { return slices.Contains(p.entries, peers[0].Name) })].at("nodeSelectors")
+	at := r.peers[slices.IndexFunc(r.peers, func(p peer) bool { return slices.Contains(p.entries, peers[0].Name) })].At("nodeSelectors")
 	var keys []string
 	for key, first := range requiredLabels(peers[0].NodeSelector) {
 		// With a rack for each node, no directors would sync connections.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/manifest"
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
 )
 
@@ -23,27 +24,30 @@ func (a routes) reaches(p *peer) bool {
 	return len(a.peers) == 0 || slices.Contains(a.peers, p.Metadata.Name)
 }
 
-func (r *reader) addRoutes(o object) {
-	a := routes{advertisement: advertisement{object: o}, length4: 32, length6: 128}
+func (r *reader) addRoutes(o manifest.Object) {
+	a := routes{advertisement: advertisement{Object: o}, length4: 32, length6: 128}
 	r.hasAdvertisements = true
-	if !o.readSpec(map[string]any{
+	if !o.ReadSpec(map[string]any{
 		"ipAddressPools": &a.pools, "ipAddressPoolSelectors": &a.poolSelectors, "nodeSelectors": &a.nodes, "peers": &a.peers,
 		"communities": &a.communities, "localPref": &a.localPreference, "aggregationLength": &a.length4, "aggregationLengthV6": &a.length6,
 	}, r.Report) {
 		return
 	}
 	if a.length4 < 8 || a.length4 > 32 || a.length6 < 16 || a.length6 > 128 {
-		r.Errorf(o.pos, "BGPAdvertisement %s is not imported: the aggregation length must be 8 to 32, or 16 to 128 for IPv6", o.Metadata.Name)
+		r.Errorf(o.Pos, "BGPAdvertisement %s is not imported: the aggregation length must be 8 to 32, or 16 to 128 for IPv6", o.Metadata.Name)
 		return
 	}
 	r.routes = append(r.routes, a)
 	r.advertisements = append(r.advertisements, a.advertisement)
 }
 
-func (r *reader) addAliases(o object) {
+func (r *reader) addAliases(o manifest.Object) {
 	var aliases []struct{ Name, Value string }
-	if o.readSpec(map[string]any{"communities": &aliases}, r.Report) {
+	if o.ReadSpec(map[string]any{"communities": &aliases}, r.Report) {
 		for _, alias := range aliases {
+			if old, found := r.aliases[alias.Name]; found && old != alias.Value {
+				r.Errorf(o.At("communities"), "the community %.60q has two values; %.40q is imported", alias.Name, alias.Value)
+			}
 			r.aliases[alias.Name] = alias.Value
 		}
 	}
@@ -59,7 +63,7 @@ func (r *reader) readBGP() *v1alpha1.BGP {
 		if p := &r.peers[i]; slices.ContainsFunc(r.routes, func(a routes) bool { return a.reaches(p) }) {
 			r.appendPeer(settings, p)
 		} else {
-			r.Warnf(p.pos, "BGPPeer %s is not imported: no BGPAdvertisement selects it", p.Metadata.Name)
+			r.Warnf(p.Pos, "BGPPeer %s is not imported: no BGPAdvertisement selects it", p.Metadata.Name)
 		}
 	}
 	for i := range r.routes {
@@ -72,9 +76,9 @@ func (r *reader) readBGP() *v1alpha1.BGP {
 		switch {
 		case len(r.peers) == 0 && len(r.advertisements) > len(r.routes):
 			// With only BGPAdvertisements, the peers are more likely missing from the input.
-			r.Warnf(a.pos, "BGPAdvertisement %s is not imported: it has no effect without a BGPPeer", a.Metadata.Name)
+			r.Warnf(a.Pos, "BGPAdvertisement %s is not imported: it has no effect without a BGPPeer", a.Metadata.Name)
 		case len(a.receivers) == 0:
-			r.Errorf(a.pos, "BGPAdvertisement %s is not imported: the input has no valid BGPPeer for it", a.Metadata.Name)
+			r.Errorf(a.Pos, "BGPAdvertisement %s is not imported: the input has no valid BGPPeer for it", a.Metadata.Name)
 		}
 	}
 	if len(settings.Peers) == 0 {
@@ -87,7 +91,7 @@ func (r *reader) readBGP() *v1alpha1.BGP {
 func (r *reader) communitiesOf(a *routes) (all []v1alpha1.BGPCommunity) {
 	for _, text := range a.communities {
 		if community, err := bgp.ParseCommunity(strings.TrimPrefix(cmp.Or(r.aliases[text], text), "large:")); err != nil {
-			r.Errorf(a.at("communities"), "%v, and no Community defines it", err)
+			r.Errorf(a.At("communities"), "%v, and no Community defines it", err)
 		} else {
 			all = append(all, v1alpha1.BGPCommunity(community.String()))
 		}

@@ -20,6 +20,7 @@ type Options struct {
 	Namespace, Pool string
 	Marks           Marks
 	Hosts           []Host
+	Checks          []FloatingCheck
 }
 
 // Objects are the result of an import. Pool is nil if nothing could be imported.
@@ -28,6 +29,7 @@ type Objects struct {
 	VirtualServers []v1alpha1.VirtualServer
 	// Drafts are floating addresses that lack a fact. Unknown and UnknownAddress stand for it.
 	Drafts []v1alpha1.VirtualServer
+	Chart  Chart
 }
 
 type builder struct {
@@ -39,6 +41,10 @@ type builder struct {
 	gateways map[netip.Addr]bool
 	// unknownMarks means that an address may have a virtual server that is not imported.
 	unknownMarks bool
+	// mixed holds the instances of hosts that have different priorities for their floating addresses.
+	mixed map[*Instance]bool
+	// usedChecks holds the entries of Options.Checks that the output has.
+	usedChecks map[FloatingCheck]bool
 	// taken holds the ports that VirtualServers already use.
 	taken map[netip.Addr][]v1alpha1.Port
 }
@@ -52,6 +58,7 @@ func Build(configs []*Config, options Options, report source.Report) (Objects, e
 	b := &builder{
 		Options: options, Report: report,
 		vips: map[netip.Addr]bool{}, gateways: map[netip.Addr]bool{}, taken: map[netip.Addr][]v1alpha1.Port{},
+		mixed: map[*Instance]bool{}, usedChecks: map[FloatingCheck]bool{},
 	}
 	var services []Service
 	entries := 0
@@ -80,9 +87,14 @@ func Build(configs []*Config, options Options, report source.Report) (Objects, e
 	}
 	b.reportClosedPorts(services)
 	b.reportElectionTrackers(configs)
+	b.reportAPIServers(services)
+	b.findMixedPriorities(configs)
 	b.addFloating(&objects)
+	all := slices.Concat(objects.VirtualServers, objects.Drafts)
+	b.reportUnusedFlags(configs, all)
+	objects.Chart = b.chart(configs)
 	var err error
-	objects.Pool, err = b.pool(configs, slices.Concat(objects.VirtualServers, objects.Drafts))
+	objects.Pool, err = b.pool(configs, all, objects.Chart)
 	return objects, err
 }
 

@@ -2,11 +2,14 @@ package model
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
 )
 
 // Placeholders in Objects.Drafts. The API refuses them.
@@ -15,18 +18,24 @@ const (
 	UnknownAddress = "ADDRESS"
 )
 
+// floats reports whether a VRRP address becomes a floating address.
+func (b *builder) floats(addr netip.Addr) bool {
+	return usable(addr) && !b.vips[addr] && !b.gateways[addr]
+}
+
 // addFloating converts each VRRP address that is neither a virtual server's nor a gateway.
 func (b *builder) addFloating(objects *Objects) {
 	copies := map[netip.Addr][]Floating{}
 	for _, f := range b.floating {
 		switch addr := f.Prefix.Addr(); {
 		case !usable(addr):
-			b.Errorf(f.Pos, "%s is not imported: it is not a global unicast address", addr)
-		case !b.gateways[addr]:
+			b.reportUnusable(f)
+		case b.floats(addr):
 			copies[addr] = append(copies[addr], f)
 			b.taken[addr] = unusedPorts(nil)
 		}
 	}
+	byHost := map[v1alpha1.IPAddress][]Floating{}
 	for _, vip := range slices.SortedFunc(maps.Keys(copies), netip.Addr.Compare) {
 		spec, complete := b.floatingSpec(copies[vip])
 		if vs := *b.object(vip, "floating", spec); complete {
@@ -34,6 +43,43 @@ func (b *builder) addFloating(objects *Objects) {
 		} else {
 			objects.Drafts = append(objects.Drafts, vs)
 		}
+		for _, server := range spec.RealServers {
+			byHost[server.Address] = append(byHost[server.Address], copies[vip][0])
+		}
+	}
+	// Stopping keepalived would also take down the addresses of the drafts.
+	if len(objects.Drafts) == 0 {
+		b.reportHostSetup(byHost)
+	}
+}
+
+// reportUnusable reports a VRRP address that cannot be a VIP. A link-local one beside others usually exists only for VRRP.
+func (b *builder) reportUnusable(f Floating) {
+	switch addr := f.Prefix.Addr(); {
+	case !addr.IsLinkLocalUnicast() || !f.Instance.HasGlobalAddress:
+		b.Errorf(f.Pos, "%s is not imported: it is not a global unicast address", addr)
+	case addr.Is6():
+		b.Notef(f.Pos, "%s is not imported: VRRPv3 needs a link-local address, but directors do not; hosts cannot use it as their router", addr)
+	default:
+		b.Warnf(f.Pos, "%s is not imported: it is link-local; check that only VRRP uses it", addr)
+	}
+}
+
+// reportHostSetup gives each host one command for all its addresses.
+func (b *builder) reportHostSetup(byHost map[v1alpha1.IPAddress][]Floating) {
+	hosts, positions := map[string][]string{}, map[string]source.Pos{}
+	for _, host := range slices.Sorted(maps.Keys(byHost)) {
+		var flags []string
+		for _, f := range byHost[host] {
+			flags = append(flags, "--vip "+f.Prefix.Addr().String())
+		}
+		command := strings.Join(flags, " ")
+		hosts[command] = append(hosts[command], string(host))
+		positions[command] = byHost[host][0].Pos
+	}
+	for command, at := range positions {
+		b.Warnf(at, "once no error remains and the output is applied, stop keepalived on %s, "+
+			"and run `realserver run %s --forward-local-clients` on each that is not a director", strings.Join(hosts[command], ", "), command)
 	}
 }
 
@@ -53,13 +99,14 @@ func (b *builder) floatingSpec(copies []Floating) (spec v1alpha1.VirtualServerSp
 		ForwardingMethod: v1alpha1.ForwardingMethodDR,
 	}
 	hasHosts := b.setHosts(first, routers, &spec)
-	configured := slices.DeleteFunc(routers, func(r router) bool { return r.instance == nil })
-	hasChecks := b.setFloatingChecks(configured, &spec)
-	// Only the preferred host takes the address back from a healthy one.
-	spec.Floating = &v1alpha1.Floating{Failback: b.failback(configured[0].instance)}
+	configured := slices.DeleteFunc(slices.Clone(routers), func(r router) bool { return r.instance == nil })
+	hasChecks := b.setFloatingChecks(vip, configured, &spec)
+	b.setFailback(routers, configured[0].instance, &spec)
+	if frontsAPIServer(configured, spec.HealthChecks) {
+		b.warnOfAPIServer(first.Pos, vip)
+	}
 	b.Warnf(first.Pos, "the floating address forwards only TCP and UDP: "+
 		"its use as a router or as a source address stops, as do protocols such as ESP and GRE")
-	b.Warnf(first.Pos, "stop keepalived, and run `realserver run --vip %s` on each of its hosts that is not a director", vip)
 	if first.Instance.NoAccept {
 		b.Warnf(first.Pos, "no_accept drops connections to this address, but its VirtualServer forwards them; "+
 			"remove the ports that must stay closed")
@@ -68,6 +115,26 @@ func (b *builder) floatingSpec(copies []Floating) (spec v1alpha1.VirtualServerSp
 		b.Warnf(first.Pos, "the VirtualServer is commented out, because the address may belong to a firewall mark")
 	}
 	return spec, hasHosts && hasChecks && !b.unknownMarks
+}
+
+// setFailback follows the best host that has a file. Only the preferred host takes the address back from a healthy one.
+func (b *builder) setFailback(routers []router, best *Instance, spec *v1alpha1.VirtualServerSpec) {
+	preferred, cause := routers[0], "nopreempt disables failback"
+	spec.Floating = &v1alpha1.Floating{Failback: v1alpha1.FailbackDisabled}
+	if preferred.priority == routers[1].priority {
+		// Directors would prefer the lowest address among equal weights.
+		*spec.RealServers[0].Weight++
+		cause = "equal priorities disable failback"
+	} else {
+		spec.Floating.Failback = b.failback(best)
+		if preferred.instance == nil {
+			b.Warnf(best.Pos, "failback is %s by this file, but nopreempt on %s decides; import that host's file too",
+				spec.Floating.Failback, preferred.addr)
+		}
+	}
+	if spec.Floating.Failback == v1alpha1.FailbackDisabled && preferred.addr.IsValid() {
+		b.Warnf(best.Pos, "%s, but %s has the highest weight and is active first, even if another host has the address now", cause, preferred.addr)
+	}
 }
 
 func (b *builder) failback(instance *Instance) v1alpha1.Failback {
@@ -80,6 +147,14 @@ func (b *builder) failback(instance *Instance) v1alpha1.Failback {
 	return v1alpha1.FailbackEnabled
 }
 
+func unknownHost(r router) string {
+	if r.instance == nil {
+		return "the address of the other host is unknown; add --vrrp-host ADDRESS=PRIORITY"
+	}
+	return fmt.Sprintf("the address of the host with priority %d is unknown; name it with --vrrp-host ADDRESS=FILE, "+
+		"and each host without a file with --vrrp-host ADDRESS=PRIORITY", r.priority)
+}
+
 // setHosts sets the real servers, and reports whether all their addresses and priorities are known.
 func (b *builder) setHosts(f Floating, routers []router, spec *v1alpha1.VirtualServerSpec) bool {
 	problem := ""
@@ -88,7 +163,7 @@ func (b *builder) setHosts(f Floating, routers []router, spec *v1alpha1.VirtualS
 		switch {
 		case !r.addr.IsValid():
 			server.Address = UnknownAddress
-			problem = "the address of a host is unknown; name each host with --vrrp-host ADDRESS=FILE or --vrrp-host ADDRESS=PRIORITY"
+			problem = cmp.Or(problem, unknownHost(r))
 		case r.priority == 0:
 			problem = cmp.Or(problem, "the priority of a peer is unknown; import its file too, or add --vrrp-host "+r.addr.String()+"=PRIORITY")
 		}

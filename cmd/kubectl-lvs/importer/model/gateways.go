@@ -34,7 +34,7 @@ func (b *builder) chooseReturnPath(at source.Pos, spec *v1alpha1.VirtualServerSp
 		if !found {
 			spec.NAT = &v1alpha1.NAT{ClientAddress: v1alpha1.ClientAddressMasqueraded}
 			b.Warnf(at, "no floating address can be the gateway of %s, so clients are masqueraded: servers see the director's address, "+
-				"and a takeover ends connections. To avoid that, add their gateway to the DirectorPool's spec.gateways and remove spec.nat", host)
+				"and a takeover ends connections. To avoid that, add their gateway to the pool's gateways and remove spec.nat", host)
 			return
 		}
 	}

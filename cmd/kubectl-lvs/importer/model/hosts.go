@@ -16,22 +16,25 @@ type Host struct {
 	Addr     netip.Addr
 	Priority int32
 	File     string
+	// Instance restricts Priority to the VRRP instance of that name.
+	Instance string
 }
 
-// ParseHost parses ADDRESS=PRIORITY, or ADDRESS=FILE for one of files.
+// ParseHost parses ADDRESS=PRIORITY[@INSTANCE], or ADDRESS=FILE for one of files.
 func ParseHost(text string, files []string) (Host, error) {
 	address, value, _ := strings.Cut(text, "=")
 	addr, _ := netip.ParseAddr(address)
 	if !usable(addr) {
 		return Host{}, fmt.Errorf("%q does not start with a global unicast address", text)
 	}
-	if priority, err := strconv.ParseUint(value, 10, 8); err == nil && priority > 0 {
-		return Host{Addr: addr, Priority: int32(priority)}, nil
+	number, instance, _ := strings.Cut(value, "@")
+	if priority, err := strconv.ParseUint(number, 10, 8); err == nil && priority > 0 {
+		return Host{Addr: addr, Priority: int32(priority), Instance: instance}, nil
 	}
 	if value != "-" && slices.ContainsFunc(files, func(file string) bool { return samePath(file, value) }) {
 		return Host{Addr: addr, File: value}, nil
 	}
-	return Host{}, fmt.Errorf("%q is neither ADDRESS=PRIORITY, from 1 to 255, nor ADDRESS=FILE with an imported file", text)
+	return Host{}, fmt.Errorf("%q is neither ADDRESS=PRIORITY[@INSTANCE], from 1 to 255, nor ADDRESS=FILE with an imported file", text)
 }
 
 func samePath(a, b string) bool { return filepath.Clean(a) == filepath.Clean(b) }
@@ -43,7 +46,21 @@ type router struct {
 	instance *Instance
 }
 
-// routers returns the hosts of a floating address by descending priority. There are at least two.
+// findMixedPriorities finds the hosts for which one priority in a flag cannot be right for all instances.
+func (b *builder) findMixedPriorities(configs []*Config) {
+	if slices.ContainsFunc(b.Hosts, func(h Host) bool { return h.Instance != "" }) {
+		return
+	}
+	for _, c := range configs {
+		own := slices.DeleteFunc(slices.Clone(c.Floating), func(f Floating) bool { return !b.floats(f.Prefix.Addr()) })
+		mixed := slices.ContainsFunc(own, func(f Floating) bool { return f.Instance.Priority != own[0].Instance.Priority })
+		for _, f := range own {
+			b.mixed[f.Instance] = mixed
+		}
+	}
+}
+
+// routers returns the hosts of a floating address, the preferred one first. There are at least two.
 func (b *builder) routers(vip netip.Addr, instances []*Instance) (routers []router) {
 	known := b.knownHosts(vip, instances)
 	free := maps.Clone(known)
@@ -53,12 +70,20 @@ func (b *builder) routers(vip netip.Addr, instances []*Instance) (routers []rout
 		if _, ok := free[addr]; ok {
 			r.addr = addr
 			delete(free, addr)
+			if flag := known[addr].Priority; flag != 0 && flag != r.priority {
+				b.Warnf(instance.Pos, "%s keeps the priority %d of its file instead of the %d of --vrrp-host", addr, r.priority, flag)
+			}
 		}
 		routers = append(routers, r)
 	}
 	for _, addr := range slices.SortedFunc(maps.Keys(free), netip.Addr.Compare) {
 		priority := free[addr].Priority
-		if i := slices.IndexFunc(routers, func(r router) bool { return !r.addr.IsValid() && r.priority == priority }); i >= 0 {
+		if priority != 0 && b.mixed[instances[0]] {
+			b.Warnf(instances[0].Pos, "the instances have different priorities, but --vrrp-host gives each host one; "+
+				"import the other hosts' files, or use ADDRESS=PRIORITY@INSTANCE")
+		}
+		identifies := func(r router) bool { return !r.addr.IsValid() && r.priority == priority && !b.mixed[r.instance] }
+		if i := slices.IndexFunc(routers, identifies); i >= 0 {
 			routers[i].addr = addr
 		} else {
 			routers = append(routers, router{addr: addr, priority: priority})
@@ -68,9 +93,21 @@ func (b *builder) routers(vip netip.Addr, instances []*Instance) (routers []rout
 		routers = append(routers, router{})
 	}
 	slices.SortStableFunc(routers, func(x, y router) int {
-		return cmp.Or(cmp.Compare(y.priority, x.priority), x.addr.Compare(y.addr))
+		// Among equals, the MASTER starts first. Otherwise VRRP prefers the highest address.
+		return cmp.Or(cmp.Compare(y.priority, x.priority), cmp.Compare(y.initialState(), x.initialState()), y.addr.Compare(x.addr))
 	})
 	return routers
+}
+
+// initialState is highest for a MASTER, and lowest for a BACKUP. A host without a file may be either.
+func (r router) initialState() int {
+	switch {
+	case r.instance == nil:
+		return 0
+	case r.instance.Master:
+		return 1
+	}
+	return -1
 }
 
 // knownHosts returns the addresses from the files and flags that can be real servers of vip.
@@ -89,7 +126,9 @@ func (b *builder) knownHosts(vip netip.Addr, instances []*Instance) map[netip.Ad
 		}
 	}
 	for _, host := range b.Hosts {
-		if _, listed := known[host.Addr]; listed || !complete {
+		other, listed := known[host.Addr]
+		named := slices.ContainsFunc(instances, func(i *Instance) bool { return i.Name == host.Instance })
+		if (listed || !complete) && (host.Instance == "" && other.Instance == "" || host.Instance != "" && named) {
 			known[host.Addr] = host
 		}
 	}

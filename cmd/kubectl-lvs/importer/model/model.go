@@ -31,7 +31,8 @@ type Config struct {
 	Priority    int32
 	PriorityPos source.Pos
 	// Pool holds the settings that translate directly.
-	Pool v1alpha1.DirectorPoolSpec
+	Pool  v1alpha1.DirectorPoolSpec
+	Chart Chart
 
 	entries int
 }
@@ -68,7 +69,10 @@ type Floating struct {
 
 // Instance is one host's definition of a VRRP instance.
 type Instance struct {
-	Pos source.Pos
+	Pos  source.Pos
+	Name string
+	// Master means "state MASTER", which decides between equal priorities.
+	Master bool
 	// File is the host's main file, which may include that of Pos.
 	File       string
 	Priority   int32
@@ -77,6 +81,8 @@ type Instance struct {
 	Source   netip.Addr
 	Peers    []netip.Addr
 	Trackers []Tracker
+	// HasGlobalAddress means that not all its addresses are link-local.
+	HasGlobalAddress bool
 	// NoAccept means that the host drops connections to the instance's addresses.
 	NoAccept bool
 }
@@ -85,6 +91,10 @@ type Instance struct {
 type Tracker struct {
 	Pos  source.Pos
 	Name string
+	// Command is a script's command line. It may contain passwords.
+	Command string
+	// Timing holds a script's interval, timeout and thresholds.
+	Timing *v1alpha1.HealthCheck
 	// Check is nil unless the tracker is a script that only tests a URL or port of the address Target.
 	Check  *v1alpha1.HealthCheck
 	Target netip.Addr

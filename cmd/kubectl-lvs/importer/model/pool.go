@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -25,31 +26,40 @@ const (
 	maxPriorities    = 64
 )
 
-func (b *builder) pool(configs []*Config, servers []v1alpha1.VirtualServer) (*v1alpha1.DirectorPool, error) {
+func (b *builder) pool(configs []*Config, servers []v1alpha1.VirtualServer, chart Chart) (*v1alpha1.DirectorPool, error) {
 	spec := v1alpha1.DirectorPoolSpec{Gateways: b.poolGateways()}
 	for _, c := range configs {
-		spec.Allow = append(spec.Allow, c.Pool.Allow...)
+		spec.Allow = b.appendRules(spec.Allow, c, chart)
 		adopt(b, c, "nodeSelector", &spec.NodeSelector, c.Pool.NodeSelector)
 		adopt(b, c, "interface", &spec.Interface, c.Pool.Interface)
-		adopt(b, c, "bgp", &spec.BGP, c.Pool.BGP)
+		spec.BGP = cmp.Or(spec.BGP, c.Pool.BGP)
 		adopt(b, c, "ipvs", &spec.IPVS, c.Pool.IPVS)
 		adopt(b, c, "connectionSync", &spec.ConnectionSync, c.Pool.ConnectionSync)
 		adopt(b, c, "announcement", &spec.Announcement, c.Pool.Announcement)
 	}
 	for _, c := range configs {
 		if spec.BGP != nil && c.Pool.BGP == nil {
-			b.Warnf(c.Pos, "MetalLB's BGP peers will also receive this file's VIPs, unless an entry of spec.bgp.ranges sets announce: L2")
+			b.Warnf(c.Pos, "the other input's BGP peers will also receive these VIPs, unless an entry of bgp.ranges sets announce: L2")
+		} else if spec.BGP != c.Pool.BGP {
+			b.Errorf(c.Pos, "these BGP peers are not imported, because the other input has its own; add them to bgp.peers")
+		}
+		if chart.ControlPlane.IsValid() && (c.Pool.NodeSelector.Size() > 0 || c.Pool.Interface != nil) {
+			b.Warnf(c.Pos, "the pool's nodeSelector and interface also apply to the API server's VIP, so they must fit the control plane nodes")
 		}
 	}
-	spec.Allow = append(spec.Allow, b.allow(configs, servers, MaxRules-len(spec.Allow))...)
-	if len(spec.Allow) == 0 {
+	maxRules := MaxRules
+	if chart.ControlPlane.IsValid() {
+		maxRules-- // The chart adds one.
+	}
+	spec.Allow = append(spec.Allow, b.allow(configs, servers, maxRules-len(spec.Allow))...)
+	if len(spec.Allow) == 0 && !chart.ControlPlane.IsValid() {
 		return nil, nil
 	}
 	// Without virtual servers, the VRRP hosts become real servers, and their priorities rank no directors.
 	if len(b.vips) > 0 {
 		spec.Election = b.election(configs)
 	}
-	if len(spec.Allow) > MaxRules || len(spec.Election.Priorities) > maxPriorities {
+	if len(spec.Allow) > maxRules || len(spec.Election.Priorities) > maxPriorities {
 		return nil, fmt.Errorf("the input exceeds a DirectorPool's limit of %d entries in spec.allow, with %d ranges each, or of %d priorities",
 			MaxRules, MaxRuleAddresses, maxPriorities)
 	}
@@ -57,6 +67,22 @@ func (b *builder) pool(configs []*Config, servers []v1alpha1.VirtualServer) (*v1
 		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: "DirectorPool"},
 		ObjectMeta: metav1.ObjectMeta{Name: b.Pool}, Spec: spec,
 	}, nil
+}
+
+// appendRules adds the rules of a configuration, and renames those whose name another input or the chart uses.
+func (b *builder) appendRules(rules []v1alpha1.AllowRule, c *Config, chart Chart) []v1alpha1.AllowRule {
+	taken := func(name string) bool {
+		return name == "control-plane" && chart.ControlPlane.IsValid() ||
+			slices.ContainsFunc(rules, func(r v1alpha1.AllowRule) bool { return r.Name == name })
+	}
+	for _, rule := range c.Pool.Allow {
+		if name := FreeName(rule.Name, taken); name != rule.Name {
+			b.Warnf(c.Pos, "the range %s is renamed to %s, because its name is taken", rule.Name, name)
+			rule.Name = name
+		}
+		rules = append(rules, rule)
+	}
+	return rules
 }
 
 // adopt sets a field of the pool, unless an earlier configuration has set it.

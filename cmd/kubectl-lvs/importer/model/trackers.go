@@ -1,52 +1,77 @@
 package model
 
 import (
+	"net/netip"
 	"slices"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-const addCheck = "add an entry to healthChecks, such as {type: TCP, port: 80} with the application's port"
+const addCheck = "name the application's TCP port with --vrrp-check PORT, or test only the host with --vrrp-check icmp"
 
-// setFloatingChecks converts the hosts' trackers, and reports whether that gave a check.
-func (b *builder) setFloatingChecks(routers []router, spec *v1alpha1.VirtualServerSpec) bool {
+// setFloatingChecks converts the hosts' trackers, and reports whether that or a flag gave a check.
+func (b *builder) setFloatingChecks(vip netip.Addr, routers []router, spec *v1alpha1.VirtualServerSpec) bool {
+	flags := b.checksFor(vip, routers)
 	var servers []Server
-	var trackers []Tracker
+	var trackers, replaced []Tracker
 	for _, r := range routers {
-		servers = append(servers, Server{Checks: b.trackerChecks(r)})
+		checks, others := b.trackerChecks(r, flags)
+		servers = append(servers, Server{Checks: checks})
 		trackers = append(trackers, r.instance.Trackers...)
+		replaced = append(replaced, others...)
 	}
 	if len(trackers) > 0 && !slices.ContainsFunc(trackers, func(t Tracker) bool { return !t.Weighted }) {
 		// With weights, keepalived keeps the address even if the script fails on all hosts.
 		spec.WhenAllFail = v1alpha1.WhenAllFailOverrule
+	}
+	for _, flag := range flags {
+		b.usedChecks[flag] = true
+		check := Check{Pos: routers[0].instance.Pos, HealthCheck: flag.healthCheck(replaced)}
+		for i := range servers {
+			if !slices.ContainsFunc(servers[i].Checks, func(c Check) bool { return c.Type == check.Type && c.Port == check.Port }) {
+				servers[i].Checks = append(servers[i].Checks, check)
+			}
+		}
 	}
 	spec.HealthChecks = b.sharedChecks(servers, spec)
 	if len(spec.HealthChecks) > 0 {
 		return true
 	}
 	// A tracker that is not converted already has its error.
-	if len(trackers) == 0 {
-		b.Errorf(routers[0].instance.Pos, "the VirtualServer is commented out: a floating address needs a check; %s", addCheck)
+	if len(replaced) == 0 {
+		b.Errorf(routers[0].instance.Pos, "the VirtualServer is commented out: a floating address needs a check that all hosts share; %s", addCheck)
 	}
 	spec.HealthChecks = []v1alpha1.HealthCheck{{Name: "tcp", Type: v1alpha1.HealthCheckTCP, Port: Unknown}}
 	return false
 }
 
-func (b *builder) trackerChecks(r router) (checks []Check) {
+// convertible reports whether a tracker of the host only tests a URL or port of that host.
+func (r router) convertible(t Tracker) bool {
+	return t.Check != nil && (t.Target.IsLoopback() || t.Target == r.addr)
+}
+
+// trackerChecks returns the checks of a host, and the trackers that do not become checks.
+func (b *builder) trackerChecks(r router, flags []FloatingCheck) (checks []Check, others []Tracker) {
 	for _, t := range r.instance.Trackers {
-		if t.Check == nil || !t.Target.IsLoopback() && t.Target != r.addr {
+		switch {
+		case len(flags) > 0 && (flags[0].Addr.IsValid() || !r.convertible(t)):
+			b.Warnf(t.Pos, "--vrrp-check replaces %s; anything else that it tests or does is lost", t.Name)
+			others = append(others, t)
+		case !r.convertible(t):
 			b.Errorf(t.Pos, "%s is not imported: it is not a plain test of a URL or port of its own host; %s", t.Name, addCheck)
+			others = append(others, t)
 			continue
-		}
-		if t.Target.IsLoopback() {
-			b.Warnf(t.Pos, "directors check port %d over the network, so it must also answer on the host's own address", t.Check.Port)
+		default:
+			if t.Target.IsLoopback() {
+				b.Warnf(t.Pos, "directors check port %d over the network, so it must also answer on the host's own address", t.Check.Port)
+			}
+			checks = append(checks, Check{Pos: t.Pos, HealthCheck: *t.Check})
 		}
 		if t.Weighted {
 			b.Warnf(t.Pos, "the script's weight is not imported: a host that fails the check loses the address to any healthy host")
 		}
-		checks = append(checks, Check{Pos: t.Pos, HealthCheck: *t.Check})
 	}
-	return checks
+	return checks, others
 }
 
 // reportElectionTrackers reports the trackers of the addresses that the directors' election moves.

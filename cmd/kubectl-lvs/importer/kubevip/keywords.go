@@ -1,0 +1,72 @@
+package kubevip
+
+import (
+	"path"
+	"strings"
+
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
+)
+
+// switches and options map kube-vip's flags to its variables. A switch takes no separate argument.
+var (
+	switches = map[string]string{
+		"--controlplane": "cp_enable", "--services": "svc_enable", "--arp": "vip_arp", "--bgp": "bgp_enable", "--multihop": "bgp_multihop",
+		"--wireguard": "vip_wireguard", "--table": "vip_routingtable", "--ddns": "vip_ddns", "--zebra": "zebra_enable",
+		"--enableLoadBalancer": "lb_enable", "--leaderElection": "vip_leaderelection", "--servicesElection": "svc_election",
+		"--lbClassOnly": "lb_class_only", "--lbClassNameLegacyHandling": "lb_class_legacy_handling",
+	}
+	options = map[string]string{
+		"--address": "address", "--vip": "vip_address", "--port": "port", "--lbPort": "lb_port", "--lbClassName": "lb_class_name",
+		"--interface": "vip_interface", "--serviceInterface": "vip_servicesinterface", "--config-file": "config_file",
+		"--localAS": "bgp_as", "--peerAS": "bgp_peeras", "--peerAddress": "bgp_peeraddress", "--peerPass": "bgp_peerpass",
+		"--bgppeers": "bgp_peers", "--bgpHoldTimer": "bgp_hold_time", "--bgpRouterID": "bgp_routerid", "--annotations": "annotation",
+		"--sourceIF": "bgp_sourceif", "--sourceIP": "bgp_sourceip",
+	}
+)
+
+const ownInterface = "each VIP is announced on the interface whose network contains it; if there is none, set pool.interface"
+
+// unread explains the settings that have no equivalent. The first matching pattern applies.
+var unread = []struct {
+	patterns string
+	severity source.Severity
+	reason   string
+}{
+	{"vip_wireguard vip_routingtable zebra_enable", source.Error, "directors announce VIPs only by ARP, NDP or their own BGP sessions"},
+	{"vip_ddns", source.Error, "there is no DHCP or dynamic DNS; reserve a fixed address"},
+	{"config_file --config", source.Error, "the file is not read; set its options as environment variables, and import again"},
+	{"annotation vip_packet* provider_config", source.Error, "directors take BGP peers only from pool.bgp.peers"},
+	{"enable_upnp", source.Error, "there is no UPnP; forward the ports on the router"},
+	{"mirror_dest_interface", source.Error, "directors do not mirror traffic"},
+	{"egress_* EGRESS_*", source.Warning, "pods cannot use a VIP as their source address"},
+	{"svc_namespace", source.Warning, "the manager handles all namespaces; restrict ranges with pool.allow[].namespaceSelector"},
+	{"svc_election", source.Warning, "one director announces all VIPs; pool.election.groups spreads them, but is immutable"},
+	{"enable_node_labeling", source.Warning, "the active director's node gets no label"},
+	{"disable_service_updates", source.Warning, "the manager writes the status of Services"},
+	{"vip_interface vip_servicesinterface", source.Note, ownInterface},
+	{"address vip_address port lb_enable lb_port lb_fwdmethod", source.Note, "directors balance the API server's VIP only with cp_enable"},
+	{"lb_class_*", source.Note, "it has no effect without svc_enable"},
+	{"bgp_routerid bgp_routerinterface", source.Note, "the router ID is each director's IPv4 address"},
+	{"bgp_* mpbgp_* zebra_* vip_routing* vip_cleanroutingtable", source.Note, "it has no effect in this mode, or directors choose it themselves"},
+	{"control_plane_health_check_* backend_health_check_interval", source.Note, "directors check the API servers' /readyz"},
+	{"enable_service_security", source.Note, "a VIP always accepts only the ports of its Services"},
+	{"prometheus_server --prometheusHTTPServer", source.Note, "directors have their own metrics"},
+	{
+		"vip_arp* vip_cidr vip_subnet vip_lea* vip_renewdeadline vip_retryperiod vip_loglevel vip_nodename vip_startleader vip_singlenode " +
+			"vip_lose* vip_preserve_* vip_allow_* vip_skipdad vip_interfaceloglobal cp_namespace cp_detect svc_leasename dns_mode dhcp_* " +
+			"enable_endpoint* iptables_backend health_check_port k8s_config_file kubernetes_addr instance_name debounce_time " +
+			"per_service_election_on_demand KUBERNETES_* --lease* --log --namespace --k8sConfigPath",
+		source.Note, "it configures kube-vip's own process or election",
+	},
+}
+
+func explain(name string) (source.Severity, string) {
+	for _, entry := range unread {
+		for pattern := range strings.FieldsSeq(entry.patterns) {
+			if matches, _ := path.Match(pattern, name); matches {
+				return entry.severity, entry.reason
+			}
+		}
+	}
+	return source.Warning, "the import does not know this setting"
+}

@@ -1,0 +1,104 @@
+package kubevip
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/manifest"
+	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
+)
+
+// readServices grants the addresses that Services have outside their ranges, because kube-vip announces any address.
+func (r *reader) readServices() {
+	if r.services == nil && len(r.config.Pool.Allow) == 0 {
+		return
+	}
+	var outside []v1alpha1.AddressRange
+	owners := map[netip.Addr]string{}
+	namespaces, found := map[string]bool{}, false
+	for _, o := range r.objects {
+		if o.Type() != "v1/Service" || !r.handles(o) {
+			continue
+		}
+		r.read[o.Pos], found = true, true
+		namespace := cmp.Or(o.Metadata.Namespace, metav1.NamespaceDefault)
+		for _, addr := range r.addressesOf(o) {
+			if owners[addr] = cmp.Or(owners[addr], namespace); owners[addr] != namespace {
+				r.Warnf(o.Pos, "Services of different namespaces share %s; annotate them with lvs-operator.io/share first", addr)
+			}
+			if !r.granted(namespace, addr) {
+				namespaces[namespace] = true
+				outside = append(outside, v1alpha1.AddressRange(addr.String()))
+			}
+		}
+	}
+	if !found && len(r.config.Pool.Allow) > 0 {
+		r.Warnf(r.config.Pos, "a Service with an address outside its ranges is not taken over; to grant such addresses, import the Services too")
+	}
+	slices.Sort(outside)
+	r.addRule("requested", v1alpha1.ServicesOnRequest, outside, selectNamespaces(metav1.LabelSelectorOpIn, slices.Sorted(maps.Keys(namespaces))))
+}
+
+func (r *reader) handles(service manifest.Object) bool {
+	if service.Spec["type"].Value != string(corev1.ServiceTypeLoadBalancer) || service.Metadata.Annotations["kube-vip.io/ignore"] == "true" {
+		return false
+	}
+	if class := service.Spec["loadBalancerClass"].Value; class != "" {
+		return slices.Contains(r.config.Chart.ExtraClasses, class)
+	}
+	return r.config.Chart.WithoutClass
+}
+
+// addressesOf returns the addresses that a Service requests, or else has.
+func (r *reader) addressesOf(o manifest.Object) (addresses []netip.Addr) {
+	var service struct {
+		Status struct {
+			LoadBalancer struct{ Ingress []struct{ IP string } } `yaml:"loadBalancer"`
+		}
+	}
+	if err := o.Decode(&service); err != nil {
+		r.Errorf(o.Pos, "the status of Service %.60q is invalid", o.Metadata.Name)
+	}
+	var texts []string
+	if requested := cmp.Or(o.Metadata.Annotations["kube-vip.io/loadbalancerIPs"], o.Spec["loadBalancerIP"].Value); requested != "" {
+		texts = strings.Split(requested, ",")
+	} else {
+		for _, ingress := range service.Status.LoadBalancer.Ingress {
+			texts = append(texts, ingress.IP)
+		}
+	}
+	if o.Metadata.Annotations["kube-vip.io/egress"] == "true" {
+		r.Errorf(o.Pos, "the egress of Service %.60q is not imported: pods cannot use a VIP as their source address", o.Metadata.Name)
+	}
+	for _, text := range texts {
+		problem := ""
+		switch addr, _ := netip.ParseAddr(strings.TrimSpace(text)); {
+		case addr.IsUnspecified():
+			problem = noDHCP
+		case !addr.IsGlobalUnicast() || addr.Is4In6() || addr.Zone() != "":
+			problem = "it is not a global unicast address"
+		case addr == r.config.Chart.ControlPlane:
+			problem = "no Service can share the API server's VIP; give it another address first"
+		default:
+			addresses = append(addresses, addr)
+			continue
+		}
+		r.Errorf(o.Pos, "the address %.60q of Service %.60q is not imported: %s", text, o.Metadata.Name, problem)
+	}
+	return addresses
+}
+
+func (r *reader) granted(namespace string, addr netip.Addr) bool {
+	return slices.ContainsFunc(r.config.Pool.Allow, func(rule v1alpha1.AllowRule) bool {
+		selector, err := metav1.LabelSelectorAsSelector(&rule.NamespaceSelector)
+		return err == nil && selector.Matches(labels.Set{corev1.LabelMetadataName: namespace}) && iprange.ParseAll(rule.Addresses).Contains(addr)
+	})
+}
