@@ -5,15 +5,19 @@ package crd
 import (
 	"errors"
 	"io/fs"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/importertest"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/model"
 )
 
 // TestImportApplies applies the output of kubectl lvs import for its test data, also with the last
@@ -57,4 +61,25 @@ func TestImportApplies(t *testing.T) {
 		t.Errorf("applied only %d objects: %v", len(applied), err)
 	}
 	t.Logf("applied %d distinct objects", len(applied))
+}
+
+// TestImportWithFlagsApplies applies a VRRP-only configuration that only flags complete.
+func TestImportWithFlagsApplies(t *testing.T) {
+	const config = "vrrp_instance a {\nstate MASTER\nvirtual_ipaddress { 192.0.2.9 }\n}\n"
+	for _, port := range []int32{0, 80} {
+		options := importertest.Options(fstest.MapFS{"f": {Data: []byte(config)}})
+		options.Checks = []model.FloatingCheck{{Port: port}}
+		options.Hosts = []model.Host{
+			{Addr: netip.MustParseAddr("192.0.2.1"), File: "f"}, {Addr: netip.MustParseAddr("192.0.2.2"), Priority: 255},
+		}
+		options.Format = importer.FormatVirtualServers
+		result, err := importer.Import([]string{"f"}, options)
+		if err != nil || len(result.VirtualServers) != 1 {
+			t.Fatalf("got the error %v and %q, want one VirtualServer", err, result.Messages())
+		}
+		manifest, err := result.Output()
+		if err := errors.Join(err, importertest.Apply(t.Context(), server.Client, manifest, client.DryRunAll)); err != nil {
+			t.Errorf("with port %d: %v", port, err)
+		}
+	}
 }

@@ -88,7 +88,8 @@ func (s *session) importCommand() *cobra.Command {
 	flags.StringSliceVar(&raw.hosts, "vrrp-host", nil, "Hosts of a floating address, as ADDRESS=FILE or ADDRESS=PRIORITY[@INSTANCE]")
 	flags.StringSliceVar(&raw.checks, "vrrp-check", nil,
 		"TCP port to check, or icmp, for floating addresses without a usable script; ADDRESS=PORT replaces all scripts of that address")
-	flags.StringSliceVar(&raw.ranges, "range", nil, "Addresses for kube-vip's Services besides those of its ConfigMap, as a CIDR or FIRST-LAST")
+	flags.StringSliceVar(&raw.ranges, "range", nil,
+		"Addresses for kube-vip's Services besides those of its ConfigMap, as a CIDR or FIRST-LAST")
 	return cmd
 }
 

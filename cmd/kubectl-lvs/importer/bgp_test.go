@@ -35,11 +35,17 @@ func TestBGPPolicy(t *testing.T) {
 		"only an aggregate":   {base + second + routes("aggregationLengthV6: 120"), 0, `b will also receive host routes.*ipv6PrefixLength: 120.*no-advertise`},
 		"two lengths":         {base + routes("aggregationLength: 30") + routes("aggregationLength: 31"), 1, `one aggregation length`},
 		"invalid length":      {base + routes("") + routes("aggregationLength: 7"), 1, `8 to 32`},
-		"IPv6 without a peer": {base + second + routes(""), 0, `warning: no peer receives the IPv6 range 2001:db8::/120[^\n]*peers\[\].families`},
-		"IPv6 peer excluded":  {base + second + dualStack + routes("peers: [r1]") + routes("ipAddressPools: [a]"), 0, `no peer receives the IPv6`},
-		"dual-stack peer":     {base + second + dualStack + routes(""), 0, `^([^\n]*(hold time|chart values)[^\n]*\n)*apiVersion`},
-		"racks":               {racks("rack"), 0, `warning: bgp.rackLabel.*rackLabel: rack`},
-		"peers by node":       {racks("kubernetes.io/hostname"), 0, `warning: [^\n]*set bgp.rackLabel`},
+		"IPv6 without a peer": {
+			base + second + routes(""),
+			0, `warning: no peer receives the IPv6 range 2001:db8::/120[^\n]*peers\[\].families`,
+		},
+		"IPv6 peer excluded": {
+			base + second + dualStack + routes("peers: [r1]") + routes("ipAddressPools: [a]"),
+			0, `no peer receives the IPv6`,
+		},
+		"dual-stack peer": {base + second + dualStack + routes(""), 0, `^([^\n]*(hold time|chart values)[^\n]*\n)*apiVersion`},
+		"racks":           {racks("rack"), 0, `warning: bgp.rackLabel.*rackLabel: rack`},
+		"peers by node":   {racks("kubernetes.io/hostname"), 0, `warning: [^\n]*set bgp.rackLabel`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			expect(t, must(importertest.Import(tc.input)), tc.errors, tc.want)

@@ -114,7 +114,8 @@ func TestFloatingWithFlags(t *testing.T) {
 		"one peer priority": {plain + second, "10.0.0.1=a 10.0.0.2=85 check:80", 0, `PRIORITY@INSTANCE`},
 		"opposite instances": {
 			plain + second, "10.0.0.2=95@j 10.0.0.1=a 10.0.0.2=80 check:80", 0,
-			`on 10.0.0.1, 10.0.0.2, and run .realserver run --vip 10.0.0.8 --vip 10.0.0.9 --forward-local-clients.*0.2\s+weight: 95.*0.2\s+weight: 80`,
+			`on 10.0.0.1, 10.0.0.2, and run .realserver run --vip 10.0.0.8 --vip 10.0.0.9 --forward-local-clients.*` +
+				`0.2\s+weight: 95.*0.2\s+weight: 80`,
 		},
 		"equal, with MASTER": {at(1, "state MASTER") + at(2), "", 0, `failback: Disabled.*10.0.0.1\s+weight: 91.*weight: 90`},
 		"equal, all BACKUP":  {at(1) + at(2), "", 0, `failback: Disabled.*10.0.0.2\s+weight: 91.*weight: 90`},

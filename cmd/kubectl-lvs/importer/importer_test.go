@@ -113,7 +113,8 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 					file.Data = []byte(change(string(file.Data)))
 				}
 				got := must(importer.Import(names, importertest.Options(files)))
-				if diff := cmp.Diff(want.Objects, got.Objects, cmpopts.EquateComparable(netip.Addr{})); diff != "" || got.Report.Count(source.Error) != want.Report.Count(source.Error) {
+				diff := cmp.Diff(want.Objects, got.Objects, cmpopts.EquateComparable(netip.Addr{}))
+				if diff != "" || got.Report.Count(source.Error) != want.Report.Count(source.Error) {
 					t.Errorf("(-want +got):\n%s\n%s", diff, strings.Join(got.Messages(), "\n"))
 				}
 			})

@@ -10,7 +10,8 @@ import (
 
 // kubeVIP returns a static pod with variables of the form NAME=VALUE. The first is on line 10.
 func kubeVIP(env string) string {
-	text := "---\napiVersion: v1\nkind: Pod\nmetadata: {name: kube-vip}\nspec:\n  containers:\n  - image: kube-vip:v1\n    args: [manager]\n    env:\n"
+	text := "---\napiVersion: v1\nkind: Pod\nmetadata: {name: kube-vip}\nspec:\n" +
+		"  containers:\n  - image: kube-vip:v1\n    args: [manager]\n    env:\n"
 	for variable := range strings.FieldsSeq(env) {
 		name, value, _ := strings.Cut(variable, "=")
 		text += fmt.Sprintf("    - {name: %s, value: %q}\n", name, value)
@@ -56,7 +57,8 @@ func TestKubeVIPWorkloads(t *testing.T) {
 	expectAll(t, map[string]importCase{
 		"both features": {
 			kubeVIP(controlPlane+"svc_enable=true") + ranges, 0,
-			`warning: keep kube-vip [^\n]*controlPlane.address=10.0.0.9 and range=10.0.0.20-10.0.0.29.*\nrange:\n- 10.0.0.20-10.0.0.29\n.*Class: true`,
+			`warning: keep kube-vip [^\n]*controlPlane.address=10.0.0.9 and range=10.0.0.20-10.0.0.29.*` +
+				`\nrange:\n- 10.0.0.20-10.0.0.29\n.*Class: true`,
 		},
 		"pods of three nodes":  {pod + pod + pod, 0, `RKE2's 9345.*` + onlyVIP},
 		"pods that differ":     {pod + kubeVIP("cp_enable=true address=10.0.0.8"), 1, `differs from f:11.*` + onlyVIP},
@@ -93,9 +95,12 @@ func TestKubeVIPRanges(t *testing.T) {
 	fixed := loadBalancer("", "loadBalancerIP: 10.0.0.21")
 	provider := strings.Replace(kubeVIP("KUBEVIP_CONFIG_MAP=ips"), "kube-vip:v1", "kube-vip-cloud-provider:v1", 1)
 	expectAll(t, map[string]importCase{
-		"only the ConfigMap":  {namedConfigMap("kubevip", globalRange), 0, `assuming.*withoutClass: true`},
-		"namespace":           {with(globalRange + ", range-shop: 10.0.1.1-10.0.1.5"), 0, `NotIn\s+values:\s+- shop.*10.0.1.5\s+name: shop`},
-		"hidden range":        {with("cidr-global: 10.0.0.8/30, range-shop: 10.0.1.1-10.0.1.5"), 0, `uses cidr-global.*\nrange:\n- 10.0.0.8/30\ns`},
+		"only the ConfigMap": {namedConfigMap("kubevip", globalRange), 0, `assuming.*withoutClass: true`},
+		"namespace":          {with(globalRange + ", range-shop: 10.0.1.1-10.0.1.5"), 0, `NotIn\s+values:\s+- shop.*10.0.1.5\s+name: shop`},
+		"hidden range": {
+			with("cidr-global: 10.0.0.8/30, range-shop: 10.0.1.1-10.0.1.5"),
+			0, `uses cidr-global.*\nrange:\n- 10.0.0.8/30\ns`,
+		},
 		"host bits":           {with("cidr-global: 10.0.0.220/29"), 0, `- 10.0.0.216/29\n`},
 		"DHCP":                {with(globalRange + ", cidr-shop: 0.0.0.0/32"), 1, `DHCP`},
 		"reversed":            {with(`range-global: "10.0.0.9-10.0.0.1,10.0.1.1-10.0.1.5"`), 1, `range=10.0.1.1-10.0.1.5.*ascending`},
@@ -108,10 +113,18 @@ func TestKubeVIPRanges(t *testing.T) {
 			with(globalRange) + loadBalancer("kube-vip.io/loadbalancerIPs: 10.0.0.53", "loadBalancerIP: 10.0.0.21"), 0,
 			`- 10.0.0.53\s+name: requested.*- default\s+services: OnRequest`,
 		},
-		"Service with status":  {pod + loadBalancer("", "") + "status: {loadBalancer: {ingress: [{ip: 10.0.0.53}]}}", 0, `- 10.0.0.53\n`},
-		"Service of others":    {pod + loadBalancer("", "loadBalancerClass: other, loadBalancerIP: 10.0.0.53"), 1, `--range`},
-		"Service on the VIP":   {kubeVIP(controlPlane) + with(globalRange) + loadBalancer("", "loadBalancerIP: 10.0.0.9"), 1, `can share the API`},
-		"shared address":       {with(globalRange) + fixed + strings.Replace(fixed, "name: s", "namespace: n", 1), 0, `share 10.0.0.21`},
+		"Service with status": {pod + loadBalancer("", "") + "status: {loadBalancer: {ingress: [{ip: 10.0.0.53}]}}", 0, `- 10.0.0.53\n`},
+		"Service of others":   {pod + loadBalancer("", "loadBalancerClass: other, loadBalancerIP: 10.0.0.53"), 1, `--range`},
+		"Service on the VIP": {
+			kubeVIP(controlPlane) + with(globalRange) + loadBalancer("", "loadBalancerIP: 10.0.0.9"),
+			1, `can share the API`,
+		},
+		"shared address": {with(globalRange) + fixed + strings.Replace(fixed, "name: s", "namespace: n", 1), 0, `share 10.0.0.21`},
+		"JSON on one line": {
+			`{"apiVersion": "v1", "kind": "List", "items": [{"apiVersion": "cilium.io/v2", "kind": "CiliumLoadBalancerIPPool"}, ` +
+				`{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "kubevip"}, "data": {"cidr-global": "10.0.0.8/30"}}]}`,
+			1, `error: Cilium.*\nrange:`,
+		},
 		"Service with egress":  {with(globalRange) + loadBalancer(`kube-vip.io/egress: "true"`, ""), 1, `egress`},
 		"Service without pool": {pod + loadBalancer("", "loadBalancerIP: 0.0.0.0"), 2, `DHCP`},
 	})

@@ -93,7 +93,10 @@ func TestObjectsBesidePools(t *testing.T) {
 		"advertisement twice": {addressPool + l2("") + l2("interfaces: [eth1]"), 1, `L2Advertisement "l2".*name: eth1`},
 		"old and new pool":    {overlay + configMap("address-pools: [{name: a, protocol: layer2, addresses: [10.0.1.8/30]}]"), 1, onlyOverlay},
 		"overlap":             {addressPool + object("IPAddressPool", "addresses: [192.0.2.9-192.0.2.20]"), 0, `a and b overlap`},
-		"alias twice":         {addressPool + object("Community", `communities: [{name: c, value: "1:1"}, {name: c, value: "1:2"}]`), 1, `two values`},
+		"alias twice": {
+			addressPool + object("Community", `communities: [{name: c, value: "1:1"}, {name: c, value: "1:2"}]`),
+			1, `two values`,
+		},
 		"class": {
 			other("v1", "Pod", "containers: [{image: metallb/controller, args: [--lb-class=own]}]"), 0,
 			`services.extraClasses={own} and services.withoutClass=false`,

@@ -101,7 +101,8 @@ func (r Result) reportChartValues(services, kubeVIP source.Pos) {
 		} else if v.Services.Enabled {
 			settings = append(settings, "the ranges for Services")
 		}
-		r.Report.Warnf(kubeVIP, "keep kube-vip until the chart runs with %s; docs/guides/from-kube-vip.md has the steps", strings.Join(settings, " and "))
+		r.Report.Warnf(kubeVIP, "keep kube-vip until the chart runs with %s; docs/guides/from-kube-vip.md has the steps",
+			strings.Join(settings, " and "))
 	}
 	if r.Format != FormatManifest {
 		return

@@ -21,7 +21,7 @@ type reader struct {
 	source.Report
 	objects []manifest.Object
 	// read holds the objects that belong to kube-vip.
-	read   map[source.Pos]bool
+	read   map[manifest.ID]bool
 	config model.Config
 	// controlPlane and services are the first containers that have these features.
 	controlPlane, services *settings
@@ -32,12 +32,12 @@ type reader struct {
 // Read converts kube-vip's objects, and returns the others. The Config is nil if no object is kube-vip's.
 // ranges are further addresses for the Services of all namespaces.
 func Read(objects []manifest.Object, ranges []v1alpha1.AddressRange, report source.Report) (*model.Config, []manifest.Object) {
-	r := reader{Report: report, objects: objects, read: map[source.Pos]bool{}, configMaps: []string{"kubevip", "plndr"}}
+	r := reader{Report: report, objects: objects, read: map[manifest.ID]bool{}, configMaps: []string{"kubevip", "plndr"}}
 	for _, o := range objects {
 		r.addWorkload(o)
 	}
 	r.readRanges(ranges)
-	first := slices.IndexFunc(objects, func(o manifest.Object) bool { return r.read[o.Pos] })
+	first := slices.IndexFunc(objects, func(o manifest.Object) bool { return r.read[o.ID()] })
 	if first < 0 {
 		return nil, objects
 	}
@@ -50,7 +50,7 @@ func Read(objects []manifest.Object, ranges []v1alpha1.AddressRange, report sour
 	r.readServices()
 	r.reportServices()
 	r.setAnnouncements()
-	return &r.config, slices.DeleteFunc(slices.Clone(objects), func(o manifest.Object) bool { return r.read[o.Pos] })
+	return &r.config, slices.DeleteFunc(slices.Clone(objects), func(o manifest.Object) bool { return r.read[o.ID()] })
 }
 
 var (
@@ -63,17 +63,17 @@ var (
 func (r *reader) addWorkload(o manifest.Object) {
 	pod, err := o.Pod()
 	if err != nil && o.Contains(mention) {
-		r.read[o.Pos] = true
+		r.read[o.ID()] = true
 		r.Errorf(o.Pos, "%s %.60q is not imported: %v", o.Kind, o.Metadata.Name, err)
 		return
 	}
 	for _, c := range pod.Containers {
 		switch {
 		case provider.MatchString(c.Image) || provider.MatchString(c.Name):
-			r.read[o.Pos] = true
+			r.read[o.ID()] = true
 			r.addProvider(r.settingsOf(o, c))
 		case program.MatchString(path.Base(c.Image)) || program.MatchString(c.Name) || slices.ContainsFunc(c.Env, isFeature):
-			r.read[o.Pos] = true
+			r.read[o.ID()] = true
 			s := r.settingsOf(o, c)
 			s.restricted = o.Kind == "Pod" || len(pod.NodeSelector.Content)+len(pod.Affinity.Content) > 0
 			r.addContainer(s)
@@ -126,7 +126,8 @@ func (r *reader) addControlPlane(s *settings) {
 	addr, _ := netip.ParseAddr(strings.TrimSpace(first))
 	port := int32(s.number("port", model.APIServerPort, 1, 65535))
 	if balanced := int32(s.number("lb_port", model.APIServerPort, 1, 65535)); s.enabled("lb_enable") && balanced != port {
-		r.Errorf(s.at("lb_port"), "lb_port is not imported: the VIP uses the API servers' own port; change kubeconfigs from %d to %d", balanced, port)
+		r.Errorf(s.at("lb_port"), "lb_port is not imported: the VIP uses the API servers' own port; change kubeconfigs from %d to %d",
+			balanced, port)
 	}
 	switch {
 	case first == "" && s.has(name):

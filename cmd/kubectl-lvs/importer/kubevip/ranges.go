@@ -52,7 +52,7 @@ func data(o manifest.Object) map[string]value {
 func (r *reader) dataOf(name string) (entries map[string]value) {
 	for _, o := range r.objects {
 		if o.Type() == "v1/ConfigMap" && o.Metadata.Name == name && name != "" {
-			r.read[o.Pos] = true
+			r.read[o.ID()] = true
 			entries = data(o)
 		}
 	}
@@ -66,7 +66,7 @@ func (r *reader) rangeData() map[string]value {
 		named := o.Type() == "v1/ConfigMap" && slices.Contains(r.configMaps, o.Metadata.Name)
 		switch hasRanges := slices.ContainsFunc(slices.Collect(maps.Keys(data(o))), rangeKey.MatchString); {
 		case named || hasRanges && chartName.MatchString(o.Metadata.Name):
-			r.read[o.Pos] = true
+			r.read[o.ID()] = true
 			found = append(found, o)
 			if !hasRanges {
 				r.Warnf(o.Pos, "ConfigMap %.60q has no valid key cidr-NAMESPACE or range-NAMESPACE", o.Metadata.Name)
@@ -81,7 +81,7 @@ func (r *reader) rangeData() map[string]value {
 	}
 	kept := found[max(slices.IndexFunc(found, func(o manifest.Object) bool { return o.Metadata.Name == r.configMaps[0] }), 0)]
 	for _, o := range found {
-		if o.Pos != kept.Pos {
+		if o.ID() != kept.ID() {
 			r.Errorf(o.Pos, "ConfigMap %.60q is not imported: the cloud provider reads only one, and %s is imported", o.Metadata.Name, kept.Pos)
 		}
 	}
@@ -129,7 +129,7 @@ func selectNamespaces(operator metav1.LabelSelectorOperator, names []string) (se
 	return selector
 }
 
-func (r *reader) addRule(name string, services v1alpha1.ServiceAddresses, addresses []v1alpha1.AddressRange, selector metav1.LabelSelector) {
+func (r *reader) addRule(name string, mode v1alpha1.ServiceAddresses, addresses []v1alpha1.AddressRange, in metav1.LabelSelector) {
 	allow := &r.config.Pool.Allow
 	taken := func(name string) bool {
 		return slices.ContainsFunc(*allow, func(rule v1alpha1.AllowRule) bool { return rule.Name == name })
@@ -144,7 +144,7 @@ func (r *reader) addRule(name string, services v1alpha1.ServiceAddresses, addres
 		if len(*allow) > model.MaxRules {
 			return // model.Build refuses the input.
 		}
-		rule := v1alpha1.AllowRule{Name: model.FreeName(name, taken), Services: services, Addresses: list, NamespaceSelector: selector}
+		rule := v1alpha1.AllowRule{Name: model.FreeName(name, taken), Services: mode, Addresses: list, NamespaceSelector: in}
 		*allow = append(*allow, rule)
 	}
 }

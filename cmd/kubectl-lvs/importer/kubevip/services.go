@@ -25,13 +25,19 @@ func (r *reader) readServices() {
 	owners := map[netip.Addr]string{}
 	namespaces, found := map[string]bool{}, false
 	for _, o := range r.objects {
-		if o.Type() != "v1/Service" || !r.handles(o) {
+		if o.Type() != "v1/Service" {
 			continue
 		}
-		r.read[o.Pos], found = true, true
+		// A cluster has too many other Services for a note on each.
+		r.read[o.ID()] = true
+		if !r.handles(o) {
+			continue
+		}
+		found = true
 		namespace := cmp.Or(o.Metadata.Namespace, metav1.NamespaceDefault)
 		for _, addr := range r.addressesOf(o) {
-			if owners[addr] = cmp.Or(owners[addr], namespace); owners[addr] != namespace {
+			owners[addr] = cmp.Or(owners[addr], namespace)
+			if owners[addr] != namespace {
 				r.Warnf(o.Pos, "Services of different namespaces share %s; annotate them with lvs-operator.io/share first", addr)
 			}
 			if !r.granted(namespace, addr) {
@@ -44,7 +50,8 @@ func (r *reader) readServices() {
 		r.Warnf(r.config.Pos, "a Service with an address outside its ranges is not taken over; to grant such addresses, import the Services too")
 	}
 	slices.Sort(outside)
-	r.addRule("requested", v1alpha1.ServicesOnRequest, outside, selectNamespaces(metav1.LabelSelectorOpIn, slices.Sorted(maps.Keys(namespaces))))
+	selector := selectNamespaces(metav1.LabelSelectorOpIn, slices.Sorted(maps.Keys(namespaces)))
+	r.addRule("requested", v1alpha1.ServicesOnRequest, outside, selector)
 }
 
 func (r *reader) handles(service manifest.Object) bool {

@@ -104,6 +104,12 @@ func flatten(file string, nodes []yaml.Node) (objects []Object, err error) {
 	return objects, nil
 }
 
+// ID identifies an Object. Its position does not, because JSON can have many objects on one line.
+type ID struct{ node *yaml.Node }
+
+// ID returns the object's identity.
+func (o Object) ID() ID { return ID{o.node} }
+
 // Type returns the API group and the kind, such as metallb.io/BGPPeer. The core group is v1.
 func (o Object) Type() string {
 	group, _, _ := strings.Cut(o.APIVersion, "/")

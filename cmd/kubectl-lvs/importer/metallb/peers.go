@@ -143,7 +143,8 @@ func (r *reader) sessionOf(p *peer, key string) v1alpha1.BGPPeer {
 	}
 	if p.hasPassword {
 		converted.PasswordKey = key
-		r.Warnf(p.Pos, "the password is not copied; store it as the key %s of the Secret %s in the operator's namespace", key, v1alpha1.BGPSecret)
+		r.Warnf(p.Pos, "the password is not copied; store it as the key %s of the Secret %s in the operator's namespace",
+			key, v1alpha1.BGPSecret)
 	}
 	return converted
 }

@@ -67,7 +67,8 @@ func (r *reader) appendRules(rules []v1alpha1.AllowRule, p pool) []v1alpha1.Allo
 			rule.ServiceSelector = &services[i/len(lists)/len(namespaces)]
 		}
 		if rule.Name != p.Metadata.Name {
-			r.Warnf(p.Pos, "IPAddressPool %s needs an entry named %s; Services that request the pool by name do not use that entry", p.Metadata.Name, rule.Name)
+			r.Warnf(p.Pos, "IPAddressPool %s needs an entry named %s; Services that request the pool by name do not use that entry",
+				p.Metadata.Name, rule.Name)
 		}
 		rules = append(rules, rule)
 	}

@@ -32,7 +32,8 @@ type Objects struct {
 	Chart  Chart
 }
 
-type builder struct {
+// state is what the conversions of virtual servers and of floating addresses share.
+type state struct {
 	Options
 	source.Report
 	vips     map[netip.Addr]bool
@@ -41,13 +42,12 @@ type builder struct {
 	gateways map[netip.Addr]bool
 	// unknownMarks means that an address may have a virtual server that is not imported.
 	unknownMarks bool
-	// mixed holds the instances of hosts that have different priorities for their floating addresses.
-	mixed map[*Instance]bool
-	// usedChecks holds the entries of Options.Checks that the output has.
-	usedChecks map[FloatingCheck]bool
 	// taken holds the ports that VirtualServers already use.
 	taken map[netip.Addr][]v1alpha1.Port
 }
+
+// builder converts the virtual servers and the pool.
+type builder struct{ *state }
 
 // Build merges the configurations of a pool's directors. Where they disagree, the highest priority
 // wins. The order of configs from different files does not matter.
@@ -55,11 +55,10 @@ func Build(configs []*Config, options Options, report source.Report) (Objects, e
 	configs = slices.SortedStableFunc(slices.Values(configs), func(a, b *Config) int {
 		return cmp.Or(cmp.Compare(b.Priority, a.Priority), a.Pos.Compare(b.Pos))
 	})
-	b := &builder{
+	b := &builder{&state{
 		Options: options, Report: report,
 		vips: map[netip.Addr]bool{}, gateways: map[netip.Addr]bool{}, taken: map[netip.Addr][]v1alpha1.Port{},
-		mixed: map[*Instance]bool{}, usedChecks: map[FloatingCheck]bool{},
-	}
+	}}
 	var services []Service
 	entries := 0
 	for _, c := range configs {
@@ -88,13 +87,10 @@ func Build(configs []*Config, options Options, report source.Report) (Objects, e
 	b.reportClosedPorts(services)
 	b.reportElectionTrackers(configs)
 	b.reportAPIServers(services)
-	b.findMixedPriorities(configs)
-	b.addFloating(&objects)
-	all := slices.Concat(objects.VirtualServers, objects.Drafts)
-	b.reportUnusedFlags(configs, all)
+	addFloating(b.state, configs, &objects)
 	objects.Chart = b.chart(configs)
 	var err error
-	objects.Pool, err = b.pool(configs, all, objects.Chart)
+	objects.Pool, err = b.pool(configs, slices.Concat(objects.VirtualServers, objects.Drafts), objects.Chart)
 	return objects, err
 }
 
@@ -198,10 +194,10 @@ func (b *builder) merge(copies []Service) *v1alpha1.VirtualServer {
 	return b.object(first.Addr, suffix, spec)
 }
 
-func (b *builder) object(vip netip.Addr, suffix string, spec v1alpha1.VirtualServerSpec) *v1alpha1.VirtualServer {
+func (o Options) object(vip netip.Addr, suffix string, spec v1alpha1.VirtualServerSpec) *v1alpha1.VirtualServer {
 	return &v1alpha1.VirtualServer{
 		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: "VirtualServer"},
-		ObjectMeta: metav1.ObjectMeta{Namespace: b.Namespace, Name: "vip-" + hyphens.Replace(vip.String()) + "-" + strings.ToLower(suffix)},
+		ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: "vip-" + hyphens.Replace(vip.String()) + "-" + strings.ToLower(suffix)},
 		Spec:       spec,
 	}
 }

@@ -57,13 +57,13 @@ func isAPIServerPort(port int32) bool { return port == APIServerPort || port == 
 func (b *builder) reportAPIServers(services []Service) {
 	for _, s := range services {
 		if isAPIServerPort(s.Port) || slices.ContainsFunc(s.Servers, func(server Server) bool { return isAPIServerPort(server.Port) }) {
-			b.warnOfAPIServer(s.Pos, s.Addr)
+			warnOfAPIServer(b.Report, s.Pos, s.Addr)
 		}
 	}
 }
 
 // warnOfAPIServer can only warn, because the files do not say which cluster the servers belong to.
-func (b *builder) warnOfAPIServer(at source.Pos, vip netip.Addr) {
-	b.Warnf(at, "if %s is the VIP of this cluster's own API server, do not apply its VirtualServer: "+
+func warnOfAPIServer(report source.Report, at source.Pos, vip netip.Addr) {
+	report.Warnf(at, "if %s is the VIP of this cluster's own API server, do not apply its VirtualServer: "+
 		"set the chart value controlPlane.address=%[1]s, and follow docs/guides/control-plane.md", vip)
 }

@@ -16,9 +16,12 @@ import (
 
 const maxChecks = 8
 
+// checkMerger turns the checks of each server into checks that all share.
+type checkMerger struct{ source.Report }
+
 // sharedChecks returns the checks of a VirtualServer. The files configure checks for each server,
 // and one server's check could take another out of service, so only those of all servers are kept.
-func (b *builder) sharedChecks(servers []Server, spec *v1alpha1.VirtualServerSpec) (shared []v1alpha1.HealthCheck) {
+func (b checkMerger) sharedChecks(servers []Server, spec *v1alpha1.VirtualServerSpec) (shared []v1alpha1.HealthCheck) {
 	lists, ports := make([][]Check, len(servers)), make([]int32, len(servers))
 	for i, server := range servers {
 		ports[i] = cmp.Or(spec.RealServers[i].Port, singlePort(spec))
@@ -54,7 +57,7 @@ func (b *builder) sharedChecks(servers []Server, spec *v1alpha1.VirtualServerSpe
 
 // takeCommon removes and returns the checks that all lists have, either on each server's own port or
 // on one fixed port.
-func (b *builder) takeCommon(lists [][]Check, ports []int32) (shared []v1alpha1.HealthCheck) {
+func (b checkMerger) takeCommon(lists [][]Check, ports []int32) (shared []v1alpha1.HealthCheck) {
 	for _, check := range slices.Clone(lists[0]) {
 		switch {
 		case check.Port == ports[0] && b.take(lists, check, ports):
@@ -68,7 +71,7 @@ func (b *builder) takeCommon(lists [][]Check, ports []int32) (shared []v1alpha1.
 }
 
 // take removes a check from all lists, if each has it with the corresponding port.
-func (b *builder) take(lists [][]Check, check Check, ports []int32) bool {
+func (b checkMerger) take(lists [][]Check, check Check, ports []int32) bool {
 	found := make([]int, len(lists))
 	for i, list := range lists {
 		found[i] = slices.IndexFunc(list, func(c Check) bool { return c.Port == ports[i] && reflect.DeepEqual(request(c), request(check)) })
@@ -103,7 +106,7 @@ func schedule(c v1alpha1.HealthCheck) v1alpha1.HealthCheck {
 }
 
 // validChecks returns the checks of a server that the API accepts, with explicit ports.
-func (b *builder) validChecks(server Server, defaultPort int32) (valid []Check) {
+func (b checkMerger) validChecks(server Server, defaultPort int32) (valid []Check) {
 	for _, c := range server.Checks {
 		err := validateRequest(&c.HealthCheck)
 		c.Port = cmp.Or(c.Port, server.Port, defaultPort)
@@ -119,20 +122,20 @@ func (b *builder) validChecks(server Server, defaultPort int32) (valid []Check) 
 			b.Errorf(c.Pos, "the check is not imported: %v", err)
 			continue
 		}
-		c.Interval.Duration = clamp(b, c.Pos, "interval", c.Interval.Duration, 100*time.Millisecond, time.Hour)
-		c.Timeout.Duration = clamp(b, c.Pos, "timeout", c.Timeout.Duration, 10*time.Millisecond, 5*time.Minute)
-		c.RetryInterval.Duration = clamp(b, c.Pos, "retryInterval", c.RetryInterval.Duration, 10*time.Millisecond, time.Hour)
-		c.FailureThreshold = clamp(b, c.Pos, "failureThreshold", c.FailureThreshold, 1, 100)
-		c.SuccessThreshold = clamp(b, c.Pos, "successThreshold", cmp.Or(c.SuccessThreshold, 1), 1, 100)
+		c.Interval.Duration = clamp(b.Report, c.Pos, "interval", c.Interval.Duration, 100*time.Millisecond, time.Hour)
+		c.Timeout.Duration = clamp(b.Report, c.Pos, "timeout", c.Timeout.Duration, 10*time.Millisecond, 5*time.Minute)
+		c.RetryInterval.Duration = clamp(b.Report, c.Pos, "retryInterval", c.RetryInterval.Duration, 10*time.Millisecond, time.Hour)
+		c.FailureThreshold = clamp(b.Report, c.Pos, "failureThreshold", c.FailureThreshold, 1, 100)
+		c.SuccessThreshold = clamp(b.Report, c.Pos, "successThreshold", cmp.Or(c.SuccessThreshold, 1), 1, 100)
 		valid = append(valid, c)
 	}
 	return valid
 }
 
-func clamp[T cmp.Ordered](b *builder, at source.Pos, field string, value, low, high T) T {
+func clamp[T cmp.Ordered](report source.Report, at source.Pos, field string, value, low, high T) T {
 	limited := min(max(value, low), high)
 	if limited != value {
-		b.Warnf(at, "the check's %s of %v is out of range; using %v", field, value, limited)
+		report.Warnf(at, "the check's %s of %v is out of range; using %v", field, value, limited)
 	}
 	return limited
 }

@@ -24,7 +24,8 @@ func ParseCheck(text string) (check FloatingCheck, err error) {
 	value := text
 	if address, rest, found := strings.Cut(text, "="); found {
 		value = rest
-		if check.Addr, _ = netip.ParseAddr(address); !usable(check.Addr) {
+		check.Addr, _ = netip.ParseAddr(address)
+		if !usable(check.Addr) {
 			return FloatingCheck{}, fmt.Errorf("%q does not start with a global unicast address", text)
 		}
 	}
@@ -66,7 +67,7 @@ func (c FloatingCheck) healthCheck(replaced []Tracker) v1alpha1.HealthCheck {
 }
 
 // checksFor returns the entries of Options.Checks that apply to a floating address.
-func (b *builder) checksFor(vip netip.Addr, routers []router) []FloatingCheck {
+func (b *floatingBuilder) checksFor(vip netip.Addr, routers []router) []FloatingCheck {
 	with := func(addr netip.Addr) []FloatingCheck {
 		return slices.DeleteFunc(slices.Clone(b.Checks), func(c FloatingCheck) bool { return c.Addr != addr })
 	}
@@ -80,7 +81,7 @@ func (b *builder) checksFor(vip netip.Addr, routers []router) []FloatingCheck {
 }
 
 // reportUnusedFlags reports the hosts and checks that the output does not reflect, as after a typing error.
-func (b *builder) reportUnusedFlags(configs []*Config, servers []v1alpha1.VirtualServer) {
+func (b *floatingBuilder) reportUnusedFlags(configs []*Config, servers []v1alpha1.VirtualServer) {
 	if len(configs) == 0 {
 		return
 	}

@@ -18,13 +18,29 @@ const (
 	UnknownAddress = "ADDRESS"
 )
 
-// floats reports whether a VRRP address becomes a floating address.
-func (b *builder) floats(addr netip.Addr) bool {
-	return usable(addr) && !b.vips[addr] && !b.gateways[addr]
+// floatingBuilder converts the floating addresses, after the virtual servers.
+type floatingBuilder struct {
+	*state
+	// mixed holds the instances of hosts that have different priorities for their floating addresses.
+	mixed map[*Instance]bool
+	// usedChecks holds the entries of Options.Checks that the output has.
+	usedChecks map[FloatingCheck]bool
 }
 
 // addFloating converts each VRRP address that is neither a virtual server's nor a gateway.
-func (b *builder) addFloating(objects *Objects) {
+func addFloating(s *state, configs []*Config, objects *Objects) {
+	b := floatingBuilder{state: s, mixed: map[*Instance]bool{}, usedChecks: map[FloatingCheck]bool{}}
+	b.findMixedPriorities(configs)
+	b.convert(objects)
+	b.reportUnusedFlags(configs, slices.Concat(objects.VirtualServers, objects.Drafts))
+}
+
+// floats reports whether a VRRP address becomes a floating address.
+func (b *floatingBuilder) floats(addr netip.Addr) bool {
+	return usable(addr) && !b.vips[addr] && !b.gateways[addr]
+}
+
+func (b *floatingBuilder) convert(objects *Objects) {
 	copies := map[netip.Addr][]Floating{}
 	for _, f := range b.floating {
 		switch addr := f.Prefix.Addr(); {
@@ -54,7 +70,7 @@ func (b *builder) addFloating(objects *Objects) {
 }
 
 // reportUnusable reports a VRRP address that cannot be a VIP. A link-local one beside others usually exists only for VRRP.
-func (b *builder) reportUnusable(f Floating) {
+func (b *floatingBuilder) reportUnusable(f Floating) {
 	switch addr := f.Prefix.Addr(); {
 	case !addr.IsLinkLocalUnicast() || !f.Instance.HasGlobalAddress:
 		b.Errorf(f.Pos, "%s is not imported: it is not a global unicast address", addr)
@@ -66,7 +82,7 @@ func (b *builder) reportUnusable(f Floating) {
 }
 
 // reportHostSetup gives each host one command for all its addresses.
-func (b *builder) reportHostSetup(byHost map[v1alpha1.IPAddress][]Floating) {
+func (b *floatingBuilder) reportHostSetup(byHost map[v1alpha1.IPAddress][]Floating) {
 	hosts, positions := map[string][]string{}, map[string]source.Pos{}
 	for _, host := range slices.Sorted(maps.Keys(byHost)) {
 		var flags []string
@@ -84,7 +100,7 @@ func (b *builder) reportHostSetup(byHost map[v1alpha1.IPAddress][]Floating) {
 }
 
 // floatingSpec merges the hosts' definitions of one address.
-func (b *builder) floatingSpec(copies []Floating) (spec v1alpha1.VirtualServerSpec, complete bool) {
+func (b *floatingBuilder) floatingSpec(copies []Floating) (spec v1alpha1.VirtualServerSpec, complete bool) {
 	first := copies[0]
 	vip := first.Prefix.Addr()
 	var instances []*Instance
@@ -103,7 +119,7 @@ func (b *builder) floatingSpec(copies []Floating) (spec v1alpha1.VirtualServerSp
 	hasChecks := b.setFloatingChecks(vip, configured, &spec)
 	b.setFailback(routers, configured[0].instance, &spec)
 	if frontsAPIServer(configured, spec.HealthChecks) {
-		b.warnOfAPIServer(first.Pos, vip)
+		warnOfAPIServer(b.Report, first.Pos, vip)
 	}
 	b.Warnf(first.Pos, "the floating address forwards only TCP and UDP: "+
 		"its use as a router or as a source address stops, as do protocols such as ESP and GRE")
@@ -118,7 +134,7 @@ func (b *builder) floatingSpec(copies []Floating) (spec v1alpha1.VirtualServerSp
 }
 
 // setFailback follows the best host that has a file. Only the preferred host takes the address back from a healthy one.
-func (b *builder) setFailback(routers []router, best *Instance, spec *v1alpha1.VirtualServerSpec) {
+func (b *floatingBuilder) setFailback(routers []router, best *Instance, spec *v1alpha1.VirtualServerSpec) {
 	preferred, cause := routers[0], "nopreempt disables failback"
 	spec.Floating = &v1alpha1.Floating{Failback: v1alpha1.FailbackDisabled}
 	if preferred.priority == routers[1].priority {
@@ -133,11 +149,12 @@ func (b *builder) setFailback(routers []router, best *Instance, spec *v1alpha1.V
 		}
 	}
 	if spec.Floating.Failback == v1alpha1.FailbackDisabled && preferred.addr.IsValid() {
-		b.Warnf(best.Pos, "%s, but %s has the highest weight and is active first, even if another host has the address now", cause, preferred.addr)
+		b.Warnf(best.Pos, "%s, but %s has the highest weight and is active first, even if another host has the address now",
+			cause, preferred.addr)
 	}
 }
 
-func (b *builder) failback(instance *Instance) v1alpha1.Failback {
+func (b *floatingBuilder) failback(instance *Instance) v1alpha1.Failback {
 	if instance.Preemption.Policy == v1alpha1.PreemptNever {
 		return v1alpha1.FailbackDisabled
 	}
@@ -156,7 +173,7 @@ func unknownHost(r router) string {
 }
 
 // setHosts sets the real servers, and reports whether all their addresses and priorities are known.
-func (b *builder) setHosts(f Floating, routers []router, spec *v1alpha1.VirtualServerSpec) bool {
+func (b *floatingBuilder) setHosts(f Floating, routers []router, spec *v1alpha1.VirtualServerSpec) bool {
 	problem := ""
 	for _, r := range routers {
 		server := v1alpha1.RealServer{Address: apiAddress(r.addr), Weight: new(cmp.Or(r.priority, Unknown))}

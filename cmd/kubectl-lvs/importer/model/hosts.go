@@ -47,7 +47,7 @@ type router struct {
 }
 
 // findMixedPriorities finds the hosts for which one priority in a flag cannot be right for all instances.
-func (b *builder) findMixedPriorities(configs []*Config) {
+func (b *floatingBuilder) findMixedPriorities(configs []*Config) {
 	if slices.ContainsFunc(b.Hosts, func(h Host) bool { return h.Instance != "" }) {
 		return
 	}
@@ -61,7 +61,7 @@ func (b *builder) findMixedPriorities(configs []*Config) {
 }
 
 // routers returns the hosts of a floating address, the preferred one first. There are at least two.
-func (b *builder) routers(vip netip.Addr, instances []*Instance) (routers []router) {
+func (b *floatingBuilder) routers(vip netip.Addr, instances []*Instance) (routers []router) {
 	known := b.knownHosts(vip, instances)
 	free := maps.Clone(known)
 	for _, instance := range instances {
@@ -111,7 +111,7 @@ func (r router) initialState() int {
 }
 
 // knownHosts returns the addresses from the files and flags that can be real servers of vip.
-func (b *builder) knownHosts(vip netip.Addr, instances []*Instance) map[netip.Addr]Host {
+func (b *floatingBuilder) knownHosts(vip netip.Addr, instances []*Instance) map[netip.Addr]Host {
 	known := map[netip.Addr]Host{}
 	eligible := func(addr netip.Addr) bool {
 		return usable(addr) && addr.Is4() == vip.Is4() && len(b.taken[addr]) == 0 && !b.gateways[addr]

@@ -10,7 +10,7 @@ import (
 const addCheck = "name the application's TCP port with --vrrp-check PORT, or test only the host with --vrrp-check icmp"
 
 // setFloatingChecks converts the hosts' trackers, and reports whether that or a flag gave a check.
-func (b *builder) setFloatingChecks(vip netip.Addr, routers []router, spec *v1alpha1.VirtualServerSpec) bool {
+func (b *floatingBuilder) setFloatingChecks(vip netip.Addr, routers []router, spec *v1alpha1.VirtualServerSpec) bool {
 	flags := b.checksFor(vip, routers)
 	var servers []Server
 	var trackers, replaced []Tracker
@@ -33,13 +33,14 @@ func (b *builder) setFloatingChecks(vip netip.Addr, routers []router, spec *v1al
 			}
 		}
 	}
-	spec.HealthChecks = b.sharedChecks(servers, spec)
+	spec.HealthChecks = checkMerger{b.Report}.sharedChecks(servers, spec)
 	if len(spec.HealthChecks) > 0 {
 		return true
 	}
 	// A tracker that is not converted already has its error.
 	if len(replaced) == 0 {
-		b.Errorf(routers[0].instance.Pos, "the VirtualServer is commented out: a floating address needs a check that all hosts share; %s", addCheck)
+		b.Errorf(routers[0].instance.Pos,
+			"the VirtualServer is commented out: a floating address needs a check that all hosts share; %s", addCheck)
 	}
 	spec.HealthChecks = []v1alpha1.HealthCheck{{Name: "tcp", Type: v1alpha1.HealthCheckTCP, Port: Unknown}}
 	return false
@@ -51,7 +52,7 @@ func (r router) convertible(t Tracker) bool {
 }
 
 // trackerChecks returns the checks of a host, and the trackers that do not become checks.
-func (b *builder) trackerChecks(r router, flags []FloatingCheck) (checks []Check, others []Tracker) {
+func (b *floatingBuilder) trackerChecks(r router, flags []FloatingCheck) (checks []Check, others []Tracker) {
 	for _, t := range r.instance.Trackers {
 		switch {
 		case len(flags) > 0 && (flags[0].Addr.IsValid() || !r.convertible(t)):

@@ -30,7 +30,7 @@ func (b *builder) spec(s Service, ports []v1alpha1.Port) v1alpha1.VirtualServerS
 		b.Errorf(s.Pos, "the VirtualServer has no real servers")
 		return spec
 	}
-	spec.HealthChecks = b.sharedChecks(servers, &spec)
+	spec.HealthChecks = checkMerger{b.Report}.sharedChecks(servers, &spec)
 	if slices.ContainsFunc(servers, func(r Server) bool { return r.Quiesce }) {
 		spec.OnFailure = v1alpha1.OnFailureQuiesce
 		if i := slices.IndexFunc(servers, func(r Server) bool { return !r.Quiesce }); i >= 0 {
