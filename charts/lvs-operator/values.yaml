@@ -1,10 +1,27 @@
 # Default values. values.schema.json rejects unknown keys. See docs/reference/chart-values.md.
 
+# For the condition of an umbrella chart's dependency. It has no other use.
+enabled: true
+
+# Replaces the prefix of all object names, which is the release's name plus lvs-operator if that
+# lacks it. It cannot change after the installation.
+fullnameOverride: ""
+
+# Additional labels for all objects and pods, except the CustomResourceDefinitions. Selectors do not use them.
+commonLabels: {}
+
+crds:
+  # Upgrade the CustomResourceDefinitions with the release, in a Job that runs first. They are never
+  # deleted or downgraded. Helm creates missing ones on installation in either case.
+  enabled: false
+
 image:
   # Image name without the tag. The registry lvs-operator.local is a placeholder; use your own.
   repository: lvs-operator.local/lvs-operator
   # Image tag. Defaults to dev, and in a packaged chart to its appVersion.
   tag: ""
+  # Image digest, as sha256:HEX. It takes precedence over the tag.
+  digest: ""
   pullPolicy: IfNotPresent
 
 # Image pull Secrets, as [{name: NAME}].
@@ -57,6 +74,7 @@ manager:
   - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
   - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
   affinity: {}
+  priorityClassName: system-cluster-critical
   # Metrics port on the node's address.
   metricsPort: 7962
   # Liveness and readiness port on 127.0.0.1.
@@ -68,6 +86,13 @@ manager:
       memory: 64Mi
     limits:
       memory: 256Mi
+  # Log level: debug, info, warn or error. Defaults to services.logLevel.
+  logLevel: ""
+  # Additional command-line arguments.
+  extraArgs: []
+  # Additional pod annotations and labels.
+  podAnnotations: {}
+  podLabels: {}
 
 # The DaemonSet that programs IPVS and announces the VIPs.
 director:
@@ -78,6 +103,14 @@ director:
   # By default, directors tolerate all taints.
   tolerations:
   - operator: Exists
+  # Prefer nodeSelector. The manager's choice ignores affinity, and a director that affinity evicts
+  # does not restore its node.
+  affinity: {}
+  priorityClassName: system-node-critical
+  # Defaults to {type: RollingUpdate, rollingUpdate: {maxUnavailable: 1}}. maxSurge must be 0.
+  updateStrategy: {}
+  # Additional command-line arguments.
+  extraArgs: []
   # Metrics port on the node's address.
   metricsPort: 7957
   # Liveness and readiness port on 127.0.0.1.
@@ -109,6 +142,11 @@ realServer:
     kubernetes.io/os: linux
   tolerations:
   - operator: Exists
+  priorityClassName: system-node-critical
+  # Defaults to {type: RollingUpdate, rollingUpdate: {maxUnavailable: 10%}}. maxSurge must be 0.
+  updateStrategy: {}
+  # Additional command-line arguments.
+  extraArgs: []
   # Path of the container runtime's socket; its directory is mounted. If empty, the agent detects
   # the socket of K3s, RKE2, containerd or CRI-O. Without a socket, the agent still becomes Ready
   # but cannot prepare pods for direct routing.
@@ -149,6 +187,12 @@ monitoring:
   # Create a PodMonitor and a PrometheusRule. They need the CRDs of the Prometheus Operator.
   podMonitor: false
   prometheusRule: false
+  # Settings of the PodMonitor's endpoint. Empty durations use the defaults of Prometheus. The
+  # relabelings follow the chart's own, which add the label node and drop the label pod.
+  interval: ""
+  scrapeTimeout: ""
+  relabelings: []
+  metricRelabelings: []
   # Names of alerts to omit, such as LVSNoStandby on a single node.
   disabledAlerts: []
   # Create a ConfigMap with the label grafana_dashboard, which Grafana's sidecar loads.
@@ -167,8 +211,8 @@ apiServer:
   host: ""
   port: 6443
 
-# The chart fails if the cluster's CustomResourceDefinitions are outdated. Skip this check if you
-# are not allowed to read them and an administrator has applied them.
+# Without crds.enabled, the chart fails if the cluster's CustomResourceDefinitions are outdated. Skip
+# this check if you are not allowed to read them and an administrator has applied them.
 skipCRDCheck: false
 
 # The chart refuses an upgrade that would fail halfway or take VIPs down: see
@@ -183,11 +227,15 @@ uninstall:
   # --timeout to helm uninstall.
   timeout: 4m30s
 
-# The DirectorPool that the chart creates if range, controlPlane.address or pool.allow is set. There are no values for
-# spec.guard, spec.ipvs, spec.passiveDetection and spec.announcement; edit the pool or create your own.
+# The DirectorPool that the chart creates if range, controlPlane.address or pool.allow is set.
+# Each field of its spec is a value; see docs/reference/api.md.
 pool:
   name: default
-  # Interface on which VIPs are announced. If empty, each VIP uses the interface of its network.
+  # spec.nodeSelector of the DirectorPool: its members among the nodes that run a director. Defaults to
+  # the labels of director.nodeSelector. Example: {matchLabels: {example.com/zone: dmz}}.
+  nodeSelector: {}
+  # Interface on which VIPs are announced, as eth1 or {name: eth1}. If empty, each VIP uses the
+  # interface of its network.
   interface: ""
   # spec.gateways of the DirectorPool, for the forwarding method NAT. Example: [{address: 10.0.0.1}].
   gateways: []
@@ -214,6 +262,13 @@ pool:
   # spec.gossip of the DirectorPool. Example: {port: 7956, probeInterval: 100ms}. The port must be
   # open between directors for TCP and UDP.
   gossip: {}
+  # spec.announcement of the DirectorPool. Example: {refreshInterval: 10s}.
+  announcement: {}
+  # spec.ipvs of the DirectorPool. Example: {tcpTimeout: 3h, tcpFinTimeout: 1m, udpTimeout: 30s}.
+  ipvs: {}
+  # spec.guard and spec.passiveDetection of the DirectorPool: Enabled or Disabled. Empty means Enabled.
+  guard: ""
+  passiveDetection: ""
   # spec.allow of the DirectorPool: the addresses and real servers that namespaces may use. Example:
   #
   #   allow:

@@ -37,6 +37,7 @@ directors.
 Usage:
   manager [flags]
   manager test --help
+  manager apply-crds --help
 
 Exit status: 0 success; 1 failure; 2 usage error.
 

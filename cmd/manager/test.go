@@ -44,6 +44,8 @@ func runSubcommand(ctx context.Context, args []string, stdout, stderr io.Writer)
 	switch args[0] {
 	case "test":
 		return testCommand(ctx, args[1:], stdout, stderr), true
+	case "apply-crds":
+		return crdsCommand(ctx, args[1:], stdout, stderr), true
 	case selftest.ArgServer:
 		err = selftest.Serve(ctx, serverAddress)
 	case selftest.ArgClient:

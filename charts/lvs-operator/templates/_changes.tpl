@@ -18,12 +18,48 @@
 {{- end -}}
 {{- end }}
 
-{{/* Non-empty if a DaemonSet with the nodeSelector and tolerations of .pod runs on .node. It ignores the taints for node conditions. */}}
+{{/* Non-empty if .labels satisfy all .expressions of a label selector or a node selector term. */}}
+{{- define "lvs-operator.satisfies" -}}
+{{- $all := "yes" -}}
+{{- range .expressions -}}
+{{- $exists := hasKey $.labels .key -}}
+{{- $value := get $.labels .key -}}
+{{- $values := .values | default list -}}
+{{- $in := and $exists (has $value $values) -}}
+{{- $results := dict "In" $in "NotIn" (not $in) "Exists" $exists "DoesNotExist" (not $exists) -}}
+{{- $_ := set $results "Gt" (and $exists (gt (int64 $value) (int64 (first $values)))) -}}
+{{- $_ := set $results "Lt" (and $exists (lt (int64 $value) (int64 (first $values)))) -}}
+{{- if not (get $results (toString .operator)) }}{{ $all = "" }}{{ end -}}
+{{- end -}}
+{{- $all -}}
+{{- end }}
+
+{{/* Non-empty if the label selector .selector selects .node. */}}
+{{- define "lvs-operator.selects" -}}
+{{- $expressions := .selector.matchExpressions | default list -}}
+{{- range $key, $value := .selector.matchLabels -}}
+{{- $expressions = append $expressions (dict "key" $key "operator" "In" "values" (list (toString $value))) -}}
+{{- end -}}
+{{- include "lvs-operator.satisfies" (dict "expressions" $expressions "labels" (.node.metadata.labels | default dict)) -}}
+{{- end }}
+
+{{/*
+Non-empty if a DaemonSet with the nodeSelector, affinity and tolerations of .pod runs on .node, and the optional
+.pod.poolSelector selects that node. It ignores the taints for node conditions.
+*/}}
 {{- define "lvs-operator.runsOn" -}}
 {{- $runs := "yes" -}}
-{{- $labels := .node.metadata.labels | default dict -}}
-{{- range $key, $value := .pod.nodeSelector -}}
-{{- if or (not (hasKey $labels $key)) (ne (get $labels $key) (toString $value)) }}{{ $runs = "" }}{{ end -}}
+{{- range list (dict "matchLabels" .pod.nodeSelector) (.pod.poolSelector | default dict) -}}
+{{- if not (include "lvs-operator.selects" (dict "selector" . "node" $.node)) }}{{ $runs = "" }}{{ end -}}
+{{- end -}}
+{{- with (((.pod.affinity).nodeAffinity).requiredDuringSchedulingIgnoredDuringExecution).nodeSelectorTerms -}}
+{{- $any := false -}}
+{{- range . -}}
+{{- $byLabels := include "lvs-operator.selects" (dict "selector" . "node" $.node) -}}
+{{- $byName := include "lvs-operator.satisfies" (dict "expressions" .matchFields "labels" (dict "metadata.name" $.node.metadata.name)) -}}
+{{- if and (or .matchExpressions .matchFields) $byLabels $byName }}{{ $any = true }}{{ end -}}
+{{- end -}}
+{{- if not $any }}{{ $runs = "" }}{{ end -}}
 {{- end -}}
 {{- range $taint := .node.spec.taints -}}
 {{- $tolerated := or (eq .effect "PreferNoSchedule") (hasPrefix "node.kubernetes.io/" .key) -}}
@@ -39,12 +75,16 @@
 {{- end }}
 
 {{/*
-The nodes of the DaemonSet .name in .namespace, if it would leave all of them with the values .after. With
+The nodes that the placement .before selects, if the placement .after selects none of them; see runsOn. With
 .controlPlane, only control plane nodes count. A DaemonSet without nodes can only recover, so the result is empty.
 */}}
 {{- define "lvs-operator.abandonedNodes" -}}
-{{- $before := (((lookup "apps/v1" "DaemonSet" .namespace .name).spec).template).spec -}}
-{{- if and $before (not (deepEqual (pick $before "nodeSelector" "tolerations") (pick .after "nodeSelector" "tolerations"))) -}}
+{{- $before := .before -}}
+{{- $changed := false -}}
+{{- range list "nodeSelector" "tolerations" "affinity" "poolSelector" -}}
+{{- if not (deepEqual (get $before . | default "") (get $.after . | default "")) }}{{ $changed = true }}{{ end -}}
+{{- end -}}
+{{- if $changed -}}
 {{- $left := list -}}
 {{- $stays := false -}}
 {{- range (lookup "v1" "Node" "" "").items -}}
@@ -57,6 +97,16 @@ The nodes of the DaemonSet .name in .namespace, if it would leave all of them wi
 {{- end -}}
 {{- if not $stays }}{{ join ", " $left }}{{ end -}}
 {{- end -}}
+{{- end }}
+
+{{/* The release's DaemonSet of directors in the cluster, whatever its name, as JSON. */}}
+{{- define "lvs-operator.liveDirectors" -}}
+{{- $found := dict -}}
+{{- range (lookup "apps/v1" "DaemonSet" .Release.Namespace "").items -}}
+{{- $owned := eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $.Release.Name -}}
+{{- if and $owned (deepEqual .spec.selector.matchLabels (include "lvs-operator.selectorLabels" $ | fromYaml)) }}{{ $found = . }}{{ end -}}
+{{- end -}}
+{{- toJson $found -}}
 {{- end }}
 
 {{/* One line for each part of .value that the OpenAPI .schema rejects. Of the CEL rules, it knows only durations and IPv4. */}}
@@ -97,7 +147,8 @@ The nodes of the DaemonSet .name in .namespace, if it would leave all of them wi
 {{- $limits := splitList "'" .rule -}}
 {{- $start := now -}}
 {{- $end := dateModify $.value $start -}}
-{{- if or ($end.Before (dateModify (index $limits 1) $start)) ($end.After (dateModify (index $limits 3) $start)) }}
+{{- $fraction := and (contains "!self.contains('ms')" .rule) (regexMatch "[.]|ms" $.value) -}}
+{{- if or $fraction ($end.Before (dateModify (index $limits 1) $start)) ($end.After (dateModify (index $limits 3) $start)) }}
 {{ $.path }} {{ .message }}.
 {{- end -}}
 {{- end -}}

@@ -1,6 +1,8 @@
 {{/* The name of the director's objects. */}}
 {{- define "lvs-operator.director" -}}
-{{- if contains .Chart.Name .Release.Name -}}
+{{- if .Values.fullnameOverride -}}
+{{- printf "%s-director" .Values.fullnameOverride -}}
+{{- else if contains .Chart.Name .Release.Name -}}
 {{- printf "%s-director" (.Release.Name | trunc 53 | trimSuffix "-") -}}
 {{- else -}}
 {{- printf "%s-%s-director" (.Release.Name | trunc 40 | trimSuffix "-") .Chart.Name -}}
@@ -84,6 +86,7 @@ tolerations:
 - {key: node-role.kubernetes.io/control-plane, operator: Exists}
 - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
 - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
+priorityClassName: system-cluster-critical
 metricsPort: 7962
 healthPort: 7963
 resources: {requests: {cpu: 20m, memory: 64Mi}, limits: {memory: 256Mi}}
@@ -133,24 +136,41 @@ helm.sh/hook-weight: "-1"
 helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 {{- end }}
 
-{{/* The standard Helm labels. */}}
+{{/* The standard Helm labels, and commonLabels. */}}
 {{- define "lvs-operator.helmLabels" -}}
 app.kubernetes.io/instance: {{ .Release.Name }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+{{- with .Values.commonLabels }}
+{{ toYaml . }}
+{{- end }}
 {{- end }}
 
 {{/* The image reference. Helm parses an all-digit tag as a number, and would print a long one as 6.7e+11. */}}
 {{- define "lvs-operator.image" -}}
 {{- $tag := .Values.image.tag | default "dev" }}
 {{- if not (kindIs "string" $tag) }}{{ $tag = $tag | int64 | toString }}{{ end }}
-{{- printf "%s:%s" .Values.image.repository $tag }}
+{{- .Values.image.repository }}
+{{- if or .Values.image.tag (not .Values.image.digest) }}:{{ $tag }}{{ end }}
+{{- with .Values.image.digest }}@{{ . }}{{ end }}
+{{- end }}
+
+{{/* pool.interface, which is a name or {name: NAME}, as a name. */}}
+{{- define "lvs-operator.interface" -}}
+{{- with .Values.pool.interface }}{{ if kindIs "map" . }}{{ get . "name" }}{{ else }}{{ . }}{{ end }}{{ end -}}
 {{- end }}
 
 {{/* monitoring.maxSeries as an integer. Earlier releases have no such value. */}}
 {{- define "lvs-operator.maxSeries" -}}
 {{- dig "maxSeries" 20000 (.Values.monitoring | default dict) | int64 -}}
+{{- end }}
+
+{{/* Hook annotations for the objects that the Job in crds-upgrade.yaml needs first. */}}
+{{- define "lvs-operator.crdsHook" -}}
+helm.sh/hook: pre-install,pre-upgrade
+helm.sh/hook-weight: "-2"
+helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 {{- end }}
 
 {{/* The name of the ConfigMap in hooks-ignored.yaml. */}}

@@ -41,13 +41,16 @@ nothing, so it is never refused. docs/reference/changing-values.md lists the cas
 {{- end -}}
 
 {{- if and $works $livePool $pool -}}
-{{- $interface := .Values.pool.interface -}}
+{{- $interface := include "lvs-operator.interface" . -}}
 {{- if and $interface (ne $interface (dig "interface" "name" "" $livePool.spec)) -}}
 {{- range (lookup $api "Director" "" "").items -}}
 {{- if and (eq .spec.directorPoolName $livePool.metadata.name) (or (ne (dig "status" "interface" $interface .) $interface) (.status).secondaryInterfaces) -}}
 {{- $problems = append $problems (printf "pool.interface may move the API server's VIP off its network. Verify that %s is on that network on every director." $interface) -}}
 {{- end -}}
 {{- end -}}
+{{- end -}}
+{{- if eq (toString $pool.spec.guard) "Disabled" -}}
+{{- $problems = append $problems "pool.guard must stay enabled, because the API server's VIP needs it." -}}
 {{- end -}}
 {{- with $livePool.spec.bgp -}}
 {{- $kept := false -}}
@@ -91,11 +94,39 @@ nothing, so it is never refused. docs/reference/changing-values.md lists the cas
 
 {{- $daemonSets := dict "director" (include "lvs-operator.director" .) "realServer" (include "lvs-operator.realserver" .) -}}
 {{- range $key, $name := $daemonSets -}}
-{{- $values := get $.Values $key | default dict -}}
-{{- with include "lvs-operator.abandonedNodes" (dict "namespace" $namespace "name" $name "after" $values "controlPlane" $inUse) -}}
-{{- if or $works (and (eq $key "director") (not $inUse) (include "lvs-operator.poolIsUsed" $.Values.pool.name)) -}}
-{{- $problems = append $problems (printf "%s.nodeSelector and %s.tolerations would remove the pods from all of %s at once. First make one of these nodes match, with kubectl label node." $key $key .) -}}
+{{- $after := get $.Values $key | default dict | deepCopy -}}
+{{- $culprits := printf "%s.nodeSelector and %s.tolerations would remove the pods from" $key $key -}}
+{{- with $before := (((lookup "apps/v1" "DaemonSet" $namespace $name).spec).template).spec -}}
+{{- if eq $key "director" -}}
+{{- $_ := set $before "poolSelector" ($livePool.spec).nodeSelector -}}
+{{- $_ := set $after "poolSelector" ($pool.spec).nodeSelector -}}
+{{- $culprits = "director.nodeSelector, director.affinity, director.tolerations and pool.nodeSelector would remove the pool's directors from" -}}
 {{- end -}}
+{{- with include "lvs-operator.abandonedNodes" (dict "before" $before "after" $after "controlPlane" $inUse) -}}
+{{- if or $works (and (eq $key "director") (not $inUse) (include "lvs-operator.poolIsUsed" $.Values.pool.name)) -}}
+{{- $problems = append $problems (printf "%s all of %s at once. First make one of these nodes match, with kubectl label node." $culprits .) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- with include "lvs-operator.liveDirectors" . | fromJson -}}
+{{- if ne .metadata.name $daemonSets.director -}}
+{{- $problems = append $problems (printf "fullnameOverride would rename the DaemonSets, which stops all directors at once. Set it to %s, or uninstall first." (trimSuffix "-director" .metadata.name)) -}}
+{{- end -}}
+{{- $count := int (.status).desiredNumberScheduled -}}
+{{- $strategy := include "lvs-operator.updateStrategy" (list $.Values.director.updateStrategy 1) | fromYaml -}}
+{{- $limit := ($strategy.rollingUpdate).maxUnavailable | default 1 | toString -}}
+{{- $atOnce := trimSuffix "%" $limit | int -}}
+{{- if hasSuffix "%" $limit }}{{ $atOnce = div (add (mul $atOnce $count) 99) 100 }}{{ end -}}
+{{- if and (gt $count 1) (ge $atOnce $count) -}}
+{{- $problems = append $problems (printf "director.updateStrategy would replace all %d directors at once. Lower maxUnavailable." $count) -}}
+{{- end -}}
+{{- $running := (first .spec.template.spec.containers).image | splitList "@" -}}
+{{- $next := include "lvs-operator.image" $ | splitList "@" -}}
+{{- $tag := ":[^:/]+$" -}}
+{{- if and (eq (last $running) (last $next)) (regexFind $tag (first $running)) $.Values.image.tag (ne (regexFind $tag (first $running)) (regexFind $tag (first $next))) -}}
+{{- $problems = append $problems "image.tag has changed, but image.digest still selects the running image. Change or clear the digest." -}}
 {{- end -}}
 {{- end -}}
 
@@ -120,6 +151,9 @@ nothing, so it is never refused. docs/reference/changing-values.md lists the cas
 {{- end -}}
 {{- if and $pool.spec.gateways (gt (int (dig "election" "groups" 1 $pool.spec)) 1) -}}
 {{- $problems = append $problems "pool.gateways requires a pool with one election group." -}}
+{{- end -}}
+{{- if and $pool.spec.gateways (eq (toString $pool.spec.guard) "Disabled") -}}
+{{- $problems = append $problems "pool.gateways requires pool.guard." -}}
 {{- end -}}
 {{- $version := first (.Files.Get "crds/lvs-operator.io_directorpools.yaml" | fromYaml).spec.versions -}}
 {{- with include "lvs-operator.violations" (dict "schema" $version.schema.openAPIV3Schema.properties.spec "value" $pool.spec "path" "pool") -}}

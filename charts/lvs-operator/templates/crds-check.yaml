@@ -1,7 +1,7 @@
 {{- /*
 Helm does not upgrade CustomResourceDefinitions, and directors cannot work with outdated ones, so
 the chart fails before it replaces a director. Without a cluster, as in helm template, lookup
-returns nothing and the check is skipped.
+returns nothing and the check is skipped. With crds.enabled, crds-upgrade.yaml upgrades them instead.
 */ -}}
 
 {{- /* Returns the path, prefixed with .path, of the first field of the schema .want that .got lacks. */ -}}
@@ -21,8 +21,8 @@ returns nothing and the check is skipped.
 {{- $lacks -}}
 {{- end -}}
 
-{{- $remedy := "Helm does not update CustomResourceDefinitions. Run this, then try again: kubectl apply --server-side --force-conflicts -f charts/lvs-operator/crds (for a packaged chart, apply the output of helm show crds; with Flux, set upgrade.crds to CreateReplace)" -}}
-{{- if and (not .Values.skipCRDCheck) (lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" "virtualservers.lvs-operator.io") -}}
+{{- $remedy := "Helm does not update CustomResourceDefinitions. Set crds.enabled=true, or run this and try again: kubectl apply --server-side --force-conflicts -f charts/lvs-operator/crds (for a packaged chart, apply the output of helm show crds; with Flux, set upgrade.crds to CreateReplace)" -}}
+{{- if and (not .Values.skipCRDCheck) (not (.Values.crds).enabled) (lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" "virtualservers.lvs-operator.io") -}}
 {{- range $path, $_ := .Files.Glob "crds/*.yaml" -}}
 {{- $want := $.Files.Get $path | fromYaml -}}
 {{- $name := $want.metadata.name -}}

@@ -13,19 +13,14 @@ spec:
       {{- include "lvs-operator.selectorLabels" . | nindent 6 }}
   # Two directors must never run on the same node, because both would program its kernel.
   updateStrategy:
-    type: RollingUpdate
-    rollingUpdate:
-      maxUnavailable: 1
-      maxSurge: 0
+    {{- include "lvs-operator.updateStrategy" (list .Values.director.updateStrategy 1) | nindent 4 }}
   # Gives a new director time to take its VIPs back before the next one is stopped.
   minReadySeconds: 10
   template:
     metadata:
       labels:
         {{- include "lvs-operator.selectorLabels" . | nindent 8 }}
-        {{- with .Values.director.podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- include "lvs-operator.podLabels" (list $ .Values.director.podLabels) }}
       {{- with .Values.director.podAnnotations }}
       annotations:
         {{- toYaml . | nindent 8 }}
@@ -41,7 +36,11 @@ spec:
       # A director keeps running when its node is cordoned, under pressure or unreachable.
       tolerations:
       {{- toYaml .Values.director.tolerations | nindent 6 }}
-      priorityClassName: system-node-critical
+      {{- with .Values.director.affinity }}
+      affinity:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- include "lvs-operator.nodePriority" .Values.director }}
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       enableServiceLinks: false
@@ -72,6 +71,9 @@ spec:
         - --log-level={{ .Values.director.logLevel }}
         {{- if .Values.director.kubeProxyExcludesVIPs }}
         - --kube-proxy-excludes-vips
+        {{- end }}
+        {{- with .Values.director.extraArgs }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
         env:
         - name: NODE_NAME

@@ -9,35 +9,15 @@ metadata:
   {{- include "lvs-operator.keepOnPrune" $ }}
 spec:
   nodeSelector:
-    matchLabels:
-      {{- toYaml $.Values.director.nodeSelector | nindent 6 }}
-  {{- with .interface }}
+    {{- toYaml (.nodeSelector | default (dict "matchLabels" $.Values.director.nodeSelector)) | nindent 4 }}
+  {{- with include "lvs-operator.interface" $ }}
   interface:
     name: {{ . | quote }}
   {{- end }}
-  {{- with .gateways }}
-  gateways:
-  {{- toYaml . | nindent 2 }}
+  {{- range $field, $value := omit . "name" "nodeSelector" "interface" "allow" }}
+  {{- if $value }}
+  {{- toYaml (dict $field $value) | nindent 2 }}
   {{- end }}
-  {{- with .bgp }}
-  bgp:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-  {{- with .election }}
-  election:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-  {{- with .connectionSync }}
-  connectionSync:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-  {{- with .notify }}
-  notify:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-  {{- with .gossip }}
-  gossip:
-    {{- toYaml . | nindent 4 }}
   {{- end }}
   allow:
   {{- /* The first rule selects the directors' primary interface, so an upgrade keeps that rule first. */}}

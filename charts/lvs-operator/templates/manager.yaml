@@ -23,6 +23,11 @@ spec:
     metadata:
       labels:
         {{- include "lvs-operator.managerLabels" . | nindent 8 }}
+        {{- include "lvs-operator.podLabels" (list $ $manager.podLabels) }}
+      {{- with $manager.podAnnotations }}
+      annotations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
     spec:
       serviceAccountName: {{ include "lvs-operator.manager" . }}
       {{- with .Values.imagePullSecrets }}
@@ -59,7 +64,9 @@ spec:
               matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
       {{- end }}
       {{- end }}
-      priorityClassName: system-cluster-critical
+      {{- with $manager.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
       # Reaches the API server without depending on the pod network.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
@@ -91,9 +98,12 @@ spec:
         {{- with .Values.services.extraClasses }}
         - --extra-classes={{ join "," . }}
         {{- end }}
-        - --log-level={{ .Values.services.logLevel }}
+        - --log-level={{ $manager.logLevel | default .Values.services.logLevel }}
         {{- if ternary (not (empty .Values.range)) .Values.services.withoutClass (kindIs "invalid" .Values.services.withoutClass) }}
         - --services-without-class
+        {{- end }}
+        {{- with $manager.extraArgs }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
         env:
         - name: NAMESPACE

@@ -1,7 +1,10 @@
 {{- /* helm upgrade --reuse-values from an earlier release has no monitoring values. */ -}}
 {{- $monitoring := .Values.monitoring | default dict -}}
 {{- $name := printf "%smonitoring" (include "lvs-operator.director" . | trimSuffix "director") -}}
-{{- $labels := merge (include "lvs-operator.helmLabels" . | fromYaml) ($monitoring.labels | default dict) -}}
+{{- $labels := include "lvs-operator.helmLabels" . | fromYaml -}}
+{{- range $key, $value := $monitoring.labels -}}
+{{- if or (not (hasKey $labels $key)) (hasKey ($.Values.commonLabels | default dict) $key) }}{{ $_ := set $labels $key $value }}{{ end -}}
+{{- end -}}
 {{- if $monitoring.podMonitor }}
 ---
 apiVersion: monitoring.coreos.com/v1
@@ -18,12 +21,20 @@ spec:
       app.kubernetes.io/name: lvs-operator
   podMetricsEndpoints:
   - port: metrics
+    {{- range $key, $value := pick $monitoring "interval" "scrapeTimeout" "metricRelabelings" }}
+    {{- if $value }}
+    {{ $key }}: {{ toJson $value }}
+    {{- end }}
+    {{- end }}
     # The labels namespace, service and pod describe the workload, not the operator.
     honorLabels: true
     relabelings:
     - {action: replace, sourceLabels: [__meta_kubernetes_pod_node_name], targetLabel: node}
     # The counters are in the node's kernel, so their series continue when a pod is replaced.
     - {action: labeldrop, regex: pod}
+    {{- with $monitoring.relabelings }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
 {{- end }}
 {{- if $monitoring.prometheusRule }}
 ---

@@ -19,17 +19,12 @@ spec:
   # Forwarding continues while an agent restarts, so several nodes can be updated at once. Two
   # agents must never run on the same node.
   updateStrategy:
-    type: RollingUpdate
-    rollingUpdate:
-      maxUnavailable: 10%
-      maxSurge: 0
+    {{- include "lvs-operator.updateStrategy" (list .updateStrategy "10%") | nindent 4 }}
   template:
     metadata:
       labels:
         {{- include "lvs-operator.realserverLabels" $ | nindent 8 }}
-        {{- with .podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- include "lvs-operator.podLabels" (list $ .podLabels) }}
       {{- with .podAnnotations }}
       annotations:
         {{- toYaml . | nindent 8 }}
@@ -49,7 +44,7 @@ spec:
       tolerations:
       {{- toYaml . | nindent 6 }}
       {{- end }}
-      priorityClassName: system-node-critical
+      {{- include "lvs-operator.nodePriority" . }}
       # The agent configures the node's network namespace, and must not depend on the CNI plugin.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
@@ -88,6 +83,9 @@ spec:
         {{- end }}
         {{- with .netnsDir }}
         - --netns-dir={{ . }}
+        {{- end }}
+        {{- with .extraArgs }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
         env:
         - name: NODE_NAME

@@ -108,45 +108,10 @@ spec:
     metadata:
       labels:
         {{- include "lvs-operator.uninstallLabels" . | nindent 8 }}
+        {{- include "lvs-operator.podLabels" (list $ dict) }}
     spec:
       serviceAccountName: {{ include "lvs-operator.uninstall" . }}
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets:
-      {{- toYaml . | nindent 6 }}
-      {{- end }}
-      restartPolicy: Never
-      nodeSelector:
-        kubernetes.io/os: linux
-      {{- if (.Values.controlPlane).address }}
-      # A worker's kubelet could not report the result once the VIP is gone.
-      affinity:
-        nodeAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            nodeSelectorTerms:
-            - matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
-      {{- end }}
-      tolerations:
-      {{- range .Values.director.tolerations }}
-      {{- if or .key .effect }}
-      - {{ toJson . }}
-      {{- else }}
-      # The Job must not be scheduled to a dead node, which has a NoExecute taint.
-      - {operator: Exists, effect: NoSchedule}
-      - {operator: Exists, key: node.kubernetes.io/not-ready}
-      {{- range include "lvs-operator.controlPlaneTaints" . | fromJsonArray }}
-      - {operator: Exists, key: {{ . }}}
-      {{- end }}
-      {{- end }}
-      {{- end }}
-      # Reaches the API server without depending on the pod network.
-      hostNetwork: true
-      dnsPolicy: ClusterFirstWithHostNet
-      enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        seccompProfile:
-          type: RuntimeDefault
+      {{- include "lvs-operator.jobPod" . }}
       containers:
       - name: uninstall
         image: {{ include "lvs-operator.image" . | quote }}
@@ -168,24 +133,5 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.namespace
-        {{- with .Values.apiServer }}
-        {{- if .host }}
-        - name: KUBERNETES_SERVICE_HOST
-          value: {{ .host | quote }}
-        - name: KUBERNETES_SERVICE_PORT
-          value: {{ .port | quote }}
-        {{- end }}
-        {{- end }}
-        terminationMessagePolicy: FallbackToLogsOnError
-        resources:
-          requests:
-            cpu: 10m
-            memory: 32Mi
-          limits:
-            memory: 128Mi
-        securityContext:
-          allowPrivilegeEscalation: false
-          readOnlyRootFilesystem: true
-          capabilities:
-            drop: [ALL]
+        {{- include "lvs-operator.jobContainer" . }}
 {{- end }}

@@ -1,0 +1,27 @@
+# Production values for addresses that are advertised by BGP. docs/guides/production.md explains each setting.
+# Replace the image, the range, the AS numbers and the peers, and configure the routers as in docs/guides/bgp.md.
+image: {repository: REGISTRY/lvs-operator, tag: TAG}
+range: 203.0.113.0/27
+flowCache: {enabled: true}
+crds: {enabled: true}
+
+# Needs the Prometheus Operator. The labels must match the selectors of your Prometheus.
+monitoring:
+  podMonitor: true
+  prometheusRule: true
+  labels: {release: kube-prometheus-stack}
+
+pool:
+  bgp:
+    localASN: 64513
+    withdraw: WhenUnavailable
+    peers:
+    # First run: kubectl -n lvs-operator-system create secret generic lvs-bgp --from-literal=router=PASSWORD
+    - {name: router, address: 192.168.11.1, asn: 64512, passwordKey: router, bfd: {}}
+  # Longer than the 2 hours after which Linux sends the first TCP keepalive.
+  ipvs: {tcpTimeout: 3h}
+  # On virtual machines that pause:
+  # gossip: {probeInterval: 500ms}
+
+# If NetworkPolicies select client pods by label, and Cilium does not replace kube-proxy:
+# services: {internalClients: ClusterProxy}

@@ -1,0 +1,23 @@
+# Production values for addresses on the nodes' L2 network. docs/guides/production.md explains each setting.
+# Replace the image and the range.
+image: {repository: REGISTRY/lvs-operator, tag: TAG}
+range: 192.168.11.240-192.168.11.250
+flowCache: {enabled: true}
+crds: {enabled: true}
+
+# Needs the Prometheus Operator. The labels must match the selectors of your Prometheus.
+monitoring:
+  podMonitor: true
+  prometheusRule: true
+  labels: {release: kube-prometheus-stack}
+
+pool:
+  # About twice the number of directors. It is immutable, so omit it for an existing pool, and with NAT gateways.
+  election: {groups: 6}
+  # Longer than the 2 hours after which Linux sends the first TCP keepalive.
+  ipvs: {tcpTimeout: 3h}
+  # On virtual machines that pause:
+  # gossip: {probeInterval: 500ms}
+
+# If NetworkPolicies select client pods by label, and Cilium does not replace kube-proxy:
+# services: {internalClients: ClusterProxy}
