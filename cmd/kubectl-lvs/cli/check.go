@@ -10,12 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/preflight"
 )
 
-func (s *session) checkCommand() *cobra.Command {
-	var texts []string
-	var controlPlane netip.Addr
-	cmd := &cobra.Command{
-		Use: "check", Short: "Check a cluster before you install the operator",
-		Long: `Check the Kubernetes version, the nodes, Pod Security, other load balancers, kube-proxy,
+const checkHelp = `Check the Kubernetes version, the nodes, Pod Security, other load balancers, kube-proxy,
 Cilium and the operator's ports. The command changes nothing, and cannot see
 kernel modules or host firewalls; directors report those after the installation.
 
@@ -23,39 +18,66 @@ For a control plane VIP, the command also warns of a deadlock after a power fail
 of names that the API server's certificate lacks. For running directors, it warns of an IPVS
 hash table that is too small.
 
-Exit status: 0 nothing prevents the installation; 1 something does; 2 unknown.`,
+After the installation, lines with the status "advice" name the settings of the production
+checklist (docs/guides/production.md) that the cluster lacks. They do not affect the exit status.
+
+Exit status: 0 nothing prevents the installation; 1 something does; 2 unknown.`
+
+type checkOptions struct {
+	ranges       []string
+	controlPlane netip.Addr
+	advice       bool
+}
+
+func (s *session) checkCommand() *cobra.Command {
+	var o checkOptions
+	cmd := &cobra.Command{
+		Use: "check", Short: "Check a cluster before you install the operator, or its readiness for production",
+		Long:    checkHelp,
 		Example: "  kubectl lvs check --range 192.168.11.240-192.168.11.250",
 		Args:    cobra.NoArgs,
-		RunE: s.connected(func(ctx context.Context, _ []string) error {
-			ranges, err := preflight.ParseRanges(texts)
-			if err != nil {
-				return err
-			}
-			facts, err := preflight.Gather(ctx, s.client, controlPlane.Unmap().WithZone(""))
-			if err != nil {
-				return err
-			}
-			results := preflight.Evaluate(facts, ranges)
-			var rows [][]string
-			for _, r := range results {
-				rows = append(rows, []string{string(r.Status), r.Name, r.Message})
-			}
-			has := func(status preflight.Status) bool {
-				return slices.ContainsFunc(results, func(r preflight.Result) bool { return r.Status == status })
-			}
-			switch err := s.print(results, func() { printTable(s.stdout, rows) }); {
-			case has(preflight.Failed):
-				return exitNegative
-			case has(preflight.Unknown):
-				return exitUnknown
-			default:
-				return err
-			}
-		}),
 	}
-	cmd.Flags().StringSliceVar(&texts, "range", nil, "Addresses that you plan to use, as FIRST-LAST or a CIDR")
-	cmd.Flags().TextVar(&controlPlane, "control-plane-address", netip.Addr{},
+	cmd.RunE = s.connected(func(ctx context.Context, _ []string) error {
+		// Scripts may require that every entry of the JSON is ok.
+		if !cmd.Flags().Changed("advice") {
+			o.advice = s.output == ""
+		}
+		return s.check(ctx, o)
+	})
+	cmd.Flags().StringSliceVar(&o.ranges, "range", nil, "Addresses that you plan to use, as FIRST-LAST or a CIDR")
+	cmd.Flags().TextVar(&o.controlPlane, "control-plane-address", netip.Addr{},
 		"The `IP` that you plan to use as controlPlane.address; defaults to the installed one")
+	cmd.Flags().BoolVar(&o.advice, "advice", false, "Include the production checklist's advice; defaults to true, except with --output")
 	s.addOutputFlag(cmd)
 	return cmd
+}
+
+func (s *session) check(ctx context.Context, o checkOptions) error {
+	ranges, err := preflight.ParseRanges(o.ranges)
+	if err != nil {
+		return err
+	}
+	facts, err := preflight.Gather(ctx, s.client, o.controlPlane.Unmap().WithZone(""))
+	if err != nil {
+		return err
+	}
+	results := preflight.Evaluate(facts, ranges)
+	if o.advice {
+		results = append(results, preflight.Advise(facts, preflight.GatherInstallation(ctx, s.client, facts))...)
+	}
+	var rows [][]string
+	for _, r := range results {
+		rows = append(rows, []string{string(r.Status), r.Name, r.Message})
+	}
+	has := func(status preflight.Status) bool {
+		return slices.ContainsFunc(results, func(r preflight.Result) bool { return r.Status == status })
+	}
+	switch err := s.print(results, func() { printTable(s.stdout, rows) }); {
+	case has(preflight.Failed):
+		return exitNegative
+	case has(preflight.Unknown):
+		return exitUnknown
+	default:
+		return err
+	}
 }

@@ -38,6 +38,8 @@ type Facts struct {
 	ControlPlane ControlPlane
 	// Pools is empty before the installation.
 	Pools v1alpha1.DirectorPoolList
+	// PoolsGap affects only the advice, not the checks.
+	PoolsGap string
 	// Tables has the running directors that have responded.
 	Tables []ConnectionTable
 }
@@ -80,7 +82,7 @@ func Gather(ctx context.Context, c *cluster.Client, planned netip.Addr) (f *Fact
 	felix.SetGroupVersionKind(cluster.FelixConfiguration)
 	f.CalicoBPF.Gap = cluster.Gap(get("", "default", &felix), "get felixconfiguration default")
 	f.CalicoBPF.Value, _, _ = unstructured.NestedBool(felix.Object, "spec", "bpfEnabled")
-	_ = c.List(ctx, &f.Pools) // Only the check of BGP aggregates needs them, and most clusters have none.
+	f.PoolsGap = cluster.Gap(client.IgnoreNotFound(c.List(ctx, &f.Pools)), "list directorpools.lvs-operator.io")
 	if len(f.Pools.Items) > 0 {
 		f.Tables = gatherTables(ctx, c)
 	}

@@ -1,5 +1,5 @@
 // Package preflight implements kubectl lvs check. Gather reads the cluster, and Evaluate finds what
-// is in the way of an installation.
+// is in the way of an installation. Advise compares a running one with the production checklist.
 package preflight
 
 import (

@@ -1,0 +1,215 @@
+package preflight
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/internal/cilium"
+)
+
+// Advice is the status of an item of docs/guides/production.md. It never affects the exit status.
+const Advice Status = "advice"
+
+const (
+	defaultTCPTimeout    = 15 * time.Minute
+	defaultProbeInterval = 100 * time.Millisecond
+	// hypervisorLabel is written by Node Feature Discovery.
+	hypervisorLabel = "feature.node.kubernetes.io/cpu-cpuid.HYPERVISOR"
+	// maxNames limits the objects that one line names.
+	maxNames = 3
+)
+
+// checklistItem is one row of the checklist. lacking names what the advice applies to.
+type checklistItem struct {
+	setting, advice string
+	lacking         []string
+}
+
+// Advise returns the items of the production checklist that an installation lacks, each named after its setting.
+func Advise(f *Facts, in *Installation) (results []Result) {
+	for _, item := range slices.Concat(componentItems(f, in), poolItems(f, in), workloadItems(in)) {
+		if len(item.lacking) > 0 {
+			results = append(results, Result{Name: item.setting, Status: Advice, Message: summarize(item.lacking) + ": " + item.advice})
+		}
+	}
+	if len(in.Gaps) > 0 {
+		results = append(results, Result{Name: "checklist", Status: Advice, Message: "it is incomplete: " + strings.Join(in.Gaps, "; ")})
+	}
+	return results
+}
+
+func summarize(names []string) string {
+	if len(names) > maxNames {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
+	}
+	return strings.Join(names, ", ")
+}
+
+func when(condition bool, subject string) []string {
+	if !condition {
+		return nil
+	}
+	return []string{subject}
+}
+
+func componentItems(f *Facts, in *Installation) []checklistItem {
+	hasOtherBPF := len(f.Cilium.Value) > 0 || f.CalicoBPF.Value
+	selectsClients := slices.ContainsFunc(in.NetworkPolicies.Items, selectsPeersByLabel) && !cilium.ReplacesProxy(f.Cilium.Value)
+	isPending := func(s corev1.Service) bool {
+		return s.Spec.Type == corev1.ServiceTypeLoadBalancer && s.Spec.LoadBalancerClass == nil && len(s.Status.LoadBalancer.Ingress) == 0
+	}
+	namespace := "namespace " + f.Operator
+	return []checklistItem{
+		{
+			"flowCache.enabled", "set it to true, so that packets of open flows cost less",
+			when(!hasOtherBPF && in.runsWithout(cluster.Agent, "--flow-cache"), "the agents"),
+		},
+		{
+			"monitoring.podMonitor", "has no PodMonitor; set it to true, unless Prometheus finds the pods in another way",
+			when(in.LacksPodMonitor, namespace),
+		},
+		{
+			"monitoring.prometheusRule", "has no PrometheusRule; set it to true or load alerts.yaml, or nothing reports that all directors are down",
+			when(in.LacksPrometheusRule, namespace),
+		},
+		{
+			"services.withoutClass", "set it to true, or Services without a loadBalancerClass stay pending",
+			when(slices.ContainsFunc(f.Services.Value.Items, isPending) && in.runsWithout(cluster.Manager, "--services-without-class"), "the manager"),
+		},
+		{
+			"services.internalClients", "set it to ClusterProxy, or NetworkPolicies that select clients by label can refuse them",
+			when(selectsClients && in.runsWithout(cluster.Manager, "--internal-clients=ClusterProxy"), "the manager"),
+		},
+	}
+}
+
+// runsWithout reports whether a component has pods, and none of them has the argument.
+func (in *Installation) runsWithout(component, argument string) (runs bool) {
+	for _, pod := range in.Pods.Items {
+		if pod.Labels["app.kubernetes.io/component"] != component {
+			continue
+		}
+		for _, container := range pod.Spec.Containers {
+			if slices.Contains(container.Args, argument) || slices.Contains(container.Args, argument+"=true") {
+				return false
+			}
+		}
+		runs = true
+	}
+	return runs
+}
+
+func selectsPeersByLabel(policy networkingv1.NetworkPolicy) bool {
+	var peers []networkingv1.NetworkPolicyPeer
+	for _, rule := range policy.Spec.Ingress {
+		peers = append(peers, rule.From...)
+	}
+	for _, rule := range policy.Spec.Egress {
+		peers = append(peers, rule.To...)
+	}
+	return slices.ContainsFunc(peers, func(peer networkingv1.NetworkPolicyPeer) bool { return peer.IPBlock == nil })
+}
+
+func poolItems(f *Facts, in *Installation) []checklistItem {
+	pools := func(lacks func(*v1alpha1.DirectorPool) bool) (names []string) {
+		for i := range f.Pools.Items {
+			names = append(names, when(lacks(&f.Pools.Items[i]), "DirectorPool "+f.Pools.Items[i].Name)...)
+		}
+		return names
+	}
+	isVirtual := slices.ContainsFunc(f.Nodes.Value.Items, func(node corev1.Node) bool { return node.Labels[hypervisorLabel] == "true" })
+	return []checklistItem{
+		{
+			"pool.election.groups", "one node carries every VIP; a new pool can spread them, but the value is immutable",
+			pools(func(p *v1alpha1.DirectorPool) bool {
+				return p.Spec.BGP == nil && len(p.Spec.Gateways) == 0 && p.Spec.Election.Groups <= 1 && in.addressCount(p.Name) > 1
+			}),
+		},
+		{
+			"pool.ipvs.tcpTimeout", "idle connections end after 15 minutes; raise it above your clients' keepalive interval",
+			pools(func(p *v1alpha1.DirectorPool) bool {
+				return p.Spec.IPVS.TCPTimeout.Duration == 0 || p.Spec.IPVS.TCPTimeout.Duration == defaultTCPTimeout
+			}),
+		},
+		{
+			"pool.gossip.probeInterval", "a pause of 0.15 s causes a failover; raise it if your virtual machines pause",
+			pools(func(p *v1alpha1.DirectorPool) bool {
+				return isVirtual && p.Spec.Gossip.ProbeInterval.Duration <= defaultProbeInterval
+			}),
+		},
+		{
+			"pool.bgp.peers[].bfd", "set it to {} and enable BFD on the router, or a dead director attracts traffic for the hold time",
+			pools(func(p *v1alpha1.DirectorPool) bool {
+				return p.Spec.BGP != nil && slices.ContainsFunc(p.Spec.BGP.Peers, func(peer v1alpha1.BGPPeer) bool { return peer.BFD == nil })
+			}),
+		},
+		{
+			"pool.bgp.withdraw", "set it to WhenUnavailable, or VIPs without servers keep their routes",
+			pools(func(p *v1alpha1.DirectorPool) bool { return p.Spec.BGP != nil && p.Spec.BGP.Withdraw == "" }),
+		},
+	}
+}
+
+func (in *Installation) addressCount(pool string) int {
+	addresses := map[v1alpha1.IPAddress]bool{}
+	for i := range in.VirtualServers.Items {
+		if spec := &in.VirtualServers.Items[i].Spec; spec.DirectorPoolName == pool {
+			for _, address := range spec.Addresses {
+				addresses[address] = true
+			}
+		}
+	}
+	return len(addresses)
+}
+
+func workloadItems(in *Installation) []checklistItem {
+	servers := func(lacks func(*v1alpha1.VirtualServerSpec) bool) (names []string) {
+		for i := range in.VirtualServers.Items {
+			vs := &in.VirtualServers.Items[i]
+			name := "VirtualServer " + vs.Namespace + "/" + vs.Name
+			if service := vs.Labels[v1alpha1.LabelService]; service != "" {
+				name = "Service " + vs.Namespace + "/" + service
+			}
+			// A delegated Service has no settings of its own.
+			if vs.Spec.ForwardingMethod != v1alpha1.ForwardingMethodClusterProxy && lacks(&vs.Spec) {
+				names = append(names, name)
+			}
+		}
+		slices.Sort(names)
+		return slices.Compact(names)
+	}
+	return []checklistItem{
+		{"scheduler", "with mh, the newest connections also survive a director's crash", servers(couldUseMaglev)},
+		{"whenAllFail", "if a check selects a database primary, set Stop in the VirtualServer, or replicas can receive writes", servers(mayWriteToReplicas)},
+		{"healthChecks[].target", "add a TCP check with VirtualAddress, or a host without the VIP passes its checks", servers(trustsHostsVIP)},
+	}
+}
+
+// couldUseMaglev omits the VirtualServers whose connections depend on more than the hash, and the API server's VIP, whose
+// scheduler the chart sets.
+func couldUseMaglev(spec *v1alpha1.VirtualServerSpec) bool {
+	isControlPlane := slices.ContainsFunc(spec.HealthChecks, func(c v1alpha1.HealthCheck) bool { return c.Type == v1alpha1.HealthCheckAPIServer })
+	return spec.Scheduler != v1alpha1.SchedulerMaglevHashing && spec.Persistence == nil && spec.Floating == nil &&
+		spec.ForwardingMethod != v1alpha1.ForwardingMethodNAT && !isControlPlane
+}
+
+// mayWriteToReplicas recognizes checked pods on the ports of MySQL, PostgreSQL, Redis and MongoDB. Hosts default to Stop.
+func mayWriteToReplicas(spec *v1alpha1.VirtualServerSpec) bool {
+	isDatabase := slices.ContainsFunc(spec.Ports, func(p v1alpha1.Port) bool { return slices.Contains([]int32{3306, 5432, 6379, 27017}, p.Port) })
+	onlyPods := len(spec.RealServers) == 0 && spec.NodeSelector == nil && spec.SorryServer == nil
+	return isDatabase && onlyPods && len(spec.HealthChecks) > 0 && spec.WhenAllFail == ""
+}
+
+func trustsHostsVIP(spec *v1alpha1.VirtualServerSpec) bool {
+	direct := spec.ForwardingMethod != v1alpha1.ForwardingMethodNAT && spec.ForwardingMethod != v1alpha1.ForwardingMethodTUN
+	hasTCP := slices.ContainsFunc(spec.Ports, func(p v1alpha1.Port) bool { return p.Protocol == v1alpha1.ProtocolTCP })
+	return direct && hasTCP && len(spec.RealServers) > 0 &&
+		!slices.ContainsFunc(spec.HealthChecks, func(c v1alpha1.HealthCheck) bool { return c.Target == v1alpha1.HealthCheckVirtualAddress })
+}

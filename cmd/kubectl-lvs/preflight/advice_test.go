@@ -1,0 +1,118 @@
+package preflight
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+)
+
+// site is a cluster that follows the checklist. The pointers lead into its facts.
+type site struct {
+	*Facts
+	in             *Installation
+	pool           *v1alpha1.DirectorPoolSpec
+	vs             *v1alpha1.VirtualServerSpec
+	agent, manager *corev1.Container
+}
+
+func newSite() site {
+	pod := func(component string, args ...string) corev1.Pod {
+		return corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app.kubernetes.io/component": component}},
+			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Args: args}}},
+		}
+	}
+	s := site{Facts: &Facts{}, in: &Installation{}}
+	s.in.Pods.Items = []corev1.Pod{pod("realserver", "--flow-cache"), pod("manager", "--services-without-class")}
+	s.Services.Value.Items = []corev1.Service{{Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer}}}
+	s.Pools.Items = []v1alpha1.DirectorPool{{ObjectMeta: metav1.ObjectMeta{Name: "default"}}}
+	s.in.VirtualServers.Items = []v1alpha1.VirtualServer{{Spec: v1alpha1.VirtualServerSpec{
+		DirectorPoolName: "default", Addresses: []v1alpha1.IPAddress{"192.0.2.1", "192.0.2.2"}, Scheduler: v1alpha1.SchedulerMaglevHashing,
+		Ports: []v1alpha1.Port{{Port: 5432, Protocol: v1alpha1.ProtocolTCP}},
+	}}}
+	s.pool = &s.Pools.Items[0].Spec
+	s.pool.Election.Groups = 6
+	s.pool.IPVS.TCPTimeout.Duration = 3 * time.Hour
+	s.vs = &s.in.VirtualServers.Items[0].Spec
+	s.agent = &s.in.Pods.Items[0].Spec.Containers[0]
+	s.manager = &s.in.Pods.Items[1].Spec.Containers[0]
+	return s
+}
+
+type changes []func(site)
+
+func noCache(s site)     { s.agent.Args = nil }
+func oneGroup(s site)    { s.pool.Election.Groups = 1 }
+func roundRobin(s site)  { s.vs.Scheduler = v1alpha1.SchedulerWeightedRoundRobin }
+func checked(s site)     { s.vs.HealthChecks = []v1alpha1.HealthCheck{{Type: v1alpha1.HealthCheckTCP}} }
+func hosts(s site)       { s.vs.RealServers = []v1alpha1.RealServer{{Address: "192.0.2.9"}} }
+func withBGP(s site)     { s.pool.BGP = &v1alpha1.BGP{Peers: []v1alpha1.BGPPeer{{}}} }
+func ciliumProxy(s site) { s.Cilium.Value = map[string]string{"kube-proxy-replacement": "true"} }
+
+func virtualNodes(s site) {
+	s.Nodes.Value.Items = []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{hypervisorLabel: "true"}}}}
+}
+
+func policyFrom(peer networkingv1.NetworkPolicyPeer) func(site) {
+	rules := []networkingv1.NetworkPolicyIngressRule{{From: []networkingv1.NetworkPolicyPeer{peer}}}
+	return func(s site) {
+		s.in.NetworkPolicies.Items = []networkingv1.NetworkPolicy{{Spec: networkingv1.NetworkPolicySpec{Ingress: rules}}}
+	}
+}
+
+func TestAdvise(t *testing.T) {
+	byLabel := policyFrom(networkingv1.NetworkPolicyPeer{PodSelector: &metav1.LabelSelector{}})
+	for i, tc := range []struct {
+		changes changes
+		want    string
+	}{
+		{nil, ""},
+		{changes{noCache}, "flowCache.enabled"},
+		{changes{noCache, ciliumProxy}, ""},
+		{changes{func(s site) { s.in.Pods.Items = nil }}, ""},
+		{changes{func(s site) { s.in.LacksPodMonitor = true }}, "monitoring.podMonitor"},
+		{changes{func(s site) { s.in.LacksPrometheusRule = true }}, "monitoring.prometheusRule"},
+		{changes{func(s site) { s.manager.Args = nil }}, "services.withoutClass"},
+		{changes{byLabel}, "services.internalClients"},
+		{changes{byLabel, ciliumProxy}, ""},
+		{changes{byLabel, func(s site) { s.manager.Args = append(s.manager.Args, "--internal-clients=ClusterProxy") }}, ""},
+		{changes{policyFrom(networkingv1.NetworkPolicyPeer{IPBlock: &networkingv1.IPBlock{}})}, ""},
+		{changes{oneGroup}, "pool.election.groups"},
+		{changes{oneGroup, func(s site) { s.pool.Gateways = []v1alpha1.Gateway{{}} }}, ""},
+		{changes{oneGroup, func(s site) { s.vs.Addresses = s.vs.Addresses[:1] }}, ""},
+		{changes{func(s site) { s.pool.IPVS.TCPTimeout.Duration = 15 * time.Minute }}, "pool.ipvs.tcpTimeout"},
+		{changes{virtualNodes}, "pool.gossip.probeInterval"},
+		{changes{virtualNodes, func(s site) { s.pool.Gossip.ProbeInterval.Duration = time.Second }}, ""},
+		{changes{oneGroup, withBGP}, "pool.bgp.peers[].bfd pool.bgp.withdraw"},
+		{changes{withBGP, func(s site) { s.pool.BGP.Withdraw = v1alpha1.WithdrawNever }}, "pool.bgp.peers[].bfd"},
+		{changes{roundRobin}, "scheduler"},
+		{changes{roundRobin, func(s site) { s.vs.Floating = &v1alpha1.Floating{} }}, ""},
+		{changes{roundRobin, func(s site) { s.vs.ForwardingMethod = v1alpha1.ForwardingMethodClusterProxy }}, ""},
+		{changes{checked}, "whenAllFail"},
+		{changes{checked, func(s site) { s.vs.WhenAllFail = v1alpha1.WhenAllFailStop }}, ""},
+		{changes{checked, hosts}, "healthChecks[].target"},
+		{changes{checked, hosts, func(s site) { s.vs.HealthChecks[0].Target = v1alpha1.HealthCheckVirtualAddress }}, ""},
+		{changes{hosts, func(s site) { s.vs.ForwardingMethod = v1alpha1.ForwardingMethodNAT }}, ""},
+		{changes{func(s site) { s.in.Gaps = []string{"forbidden"} }}, "checklist"},
+	} {
+		s := newSite()
+		for _, change := range tc.changes {
+			change(s)
+		}
+		var names []string
+		for _, result := range Advise(s.Facts, s.in) {
+			if result.Status == Advice {
+				names = append(names, result.Name)
+			}
+		}
+		if got := strings.Join(names, " "); got != tc.want {
+			t.Errorf("case %d: got %q, want %q", i, got, tc.want)
+		}
+	}
+}
