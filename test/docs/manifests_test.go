@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -20,10 +21,12 @@ import (
 var (
 	documentSeparator = regexp.MustCompile(`(?m)^[ \t]*---.*$`)
 	apiVersionKey     = regexp.MustCompile(`(?m)^[ \t]*apiVersion: `)
+	// gitOpsGroups have no definitions here. test/install checks the paths and values of their examples.
+	gitOpsGroups = []string{"argoproj.io", "helm.toolkit.fluxcd.io", "source.toolkit.fluxcd.io"}
 )
 
 // TestManifestsApply validates every object in the Markdown files and in config/samples. Each
-// yaml block must contain complete objects; a fragment fails the test.
+// yaml block must contain complete objects; a fragment fails the test. test/install applies the blocks of chart values.
 func TestManifestsApply(t *testing.T) {
 	c := client.WithFieldValidation(apiserver.New(t).Client, "Strict")
 	blocks := 0
@@ -33,7 +36,8 @@ func TestManifestsApply(t *testing.T) {
 			t.Errorf("%s has a manifest outside a fenced block", page)
 		}
 		for i, block := range fencedBlock.FindAllStringSubmatch(text, -1) {
-			if slices.Contains([]string{"yaml", "yml"}, block[1]) || apiVersionKey.MatchString(block[2]) {
+			language, _, _ := strings.Cut(block[1], " ")
+			if block[1] != valuesInfo && slices.Contains([]string{"yaml", "yml"}, language) || apiVersionKey.MatchString(block[2]) {
 				blocks++
 				t.Run(fmt.Sprintf("%s/block %d", page, i+1), func(t *testing.T) { apply(t, c, block[2]) })
 			}
@@ -56,6 +60,9 @@ func apply(t *testing.T, c client.Client, manifest string) {
 		object := &unstructured.Unstructured{}
 		if err := yaml.UnmarshalStrict([]byte(document), &object.Object); err != nil {
 			t.Fatal(err)
+		}
+		if slices.Contains(gitOpsGroups, object.GroupVersionKind().Group) {
+			continue
 		}
 		// The namespace is ignored for cluster-scoped kinds.
 		if object.GetNamespace() == "" {

@@ -16,7 +16,8 @@ import (
 const root = "../.."
 
 var (
-	fencedBlock = regexp.MustCompile("(?ms)^[ \t]*```(\\w*)[^\n]*\n(.*?)^[ \t]*```")
+	// fencedBlock captures the info string and the content.
+	fencedBlock = regexp.MustCompile("(?ms)^[ \t]*```([^\n]*)\n(.*?)^[ \t]*```")
 	codeSpan    = regexp.MustCompile("`[^`\n]*`")
 	heading     = regexp.MustCompile(`(?m)^#{1,6} +(.*)$`)
 	inlineLink  = regexp.MustCompile(`\]\(([^)\s]+)[^)]*\)`)

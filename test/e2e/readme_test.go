@@ -21,7 +21,7 @@ import (
 // It cannot run in parallel with other scenarios.
 func followsREADME(t *testing.T, s *suite) {
 	s.awaitNode(t, worker)
-	install := append(readme.Command(t, "helm install"), "--set", s.deployment.ImageValues()+",apiServer.host="+cluster.ControlAddress)
+	labValues := s.deployment.ImageValues() + ",apiServer.host=" + cluster.ControlAddress
 	if err := s.deployment.Uninstall(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -30,8 +30,8 @@ func followsREADME(t *testing.T, s *suite) {
 			t.Error(err)
 		}
 	})
-	for _, arguments := range [][]string{install, readme.Command(t, "helm upgrade")} {
-		if err := s.deployment.Helm(t.Context(), arguments...); err != nil {
+	for _, command := range []string{"helm install", "helm upgrade"} {
+		if err := s.deployment.Helm(t.Context(), append(readme.Command(t, command), "--set", labValues)...); err != nil {
 			t.Fatal(err)
 		}
 	}

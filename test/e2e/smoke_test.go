@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 	"github.com/lvs-operator/lvs-operator/hack/load"
@@ -27,6 +29,8 @@ const smokeApp = "hello"
 type smoke struct {
 	*suite
 	vip string
+	// hashedVIP belongs to a second Service of the same pods, which declares the scheduler mh.
+	hashedVIP string
 	// lost is the node whose power is cut.
 	lost string
 }
@@ -50,6 +54,8 @@ func TestSmoke(t *testing.T) {
 	step("the active director loses power", s.cutPower)
 	step("its node becomes NotReady", s.awaitNotReady)
 	step("its node returns", s.restorePower)
+	step("a Service declares its scheduler", s.declareScheduler)
+	step("a change of the values file", s.changeValues)
 	step("uninstall", func(t *testing.T) {
 		noError(t, s.deployment.Uninstall(t.Context()))
 		s.wantUninstalled(t)
@@ -124,6 +130,62 @@ func (s *smoke) restorePower(t *testing.T) {
 	s.awaitNode(t, s.lost)
 	s.awaitPair(t)
 	s.awaitServedBy(t, director1, director2)
+}
+
+func (s *smoke) declareScheduler(t *testing.T) {
+	service := &corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "default", Name: "hashed", Annotations: map[string]string{"lvs-operator.io/balancing": "scheduler: mh"},
+		},
+		Spec: corev1.ServiceSpec{
+			Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": smokeApp}, Ports: []corev1.ServicePort{{Port: 80}},
+		},
+	}
+	noError(t, s.api.Create(t.Context(), service))
+	s.hashedVIP = s.awaitAddress(t, service)
+	s.awaitHashed(t)
+}
+
+// awaitHashed waits until the VirtualServer and both kernels have the declared scheduler, and the Service answers.
+func (s *smoke) awaitHashed(t *testing.T) {
+	t.Helper()
+	await(t, 2*time.Minute, func() string {
+		var servers v1alpha1.VirtualServerList
+		noError(t, s.api.List(t.Context(), &servers, client.MatchingLabels{v1alpha1.LabelService: "hashed"}))
+		if len(servers.Items) != 1 || servers.Items[0].Spec.Scheduler != v1alpha1.SchedulerMaglevHashing {
+			return fmt.Sprintf("want one VirtualServer with the scheduler mh, got %+v", servers.Items)
+		}
+		return ""
+	})
+	s.awaitIPVS(t, " mh", "-Ln")
+	s.awaitVIP(t, s.hashedVIP)
+}
+
+// changeValues only edits the values file and repeats the command. It also runs the Job that upgrades the CRDs.
+func (s *smoke) changeValues(t *testing.T) {
+	command := readme.CommandIn(t, s.deployment.Root, "helm install")
+	command[0] = "upgrade"
+	file := readme.ValuesFile(t, command)
+	values, err := os.ReadFile(file)
+	noError(t, err)
+	noError(t, os.WriteFile(file, append(values, "crds: {enabled: true}\npool: {ipvs: {tcpTimeout: 3h}}\n"...), 0o600))
+	noError(t, s.deployment.Helm(t.Context(), append(command, "--set", s.deployment.ImageValues())...))
+	s.awaitIPVS(t, " 10800 ", "-L", "--timeout")
+	s.awaitHashed(t)
+	s.awaitServedBy(t, director1, director2)
+}
+
+// awaitIPVS waits until the output of ipvsadm contains a text on both directors.
+func (s *smoke) awaitIPVS(t *testing.T, want string, arguments ...string) {
+	t.Helper()
+	for _, node := range []string{director1, director2} {
+		await(t, 2*time.Minute, func() string {
+			if got := s.run(t, node, append([]string{"ipvsadm"}, arguments...)...); !strings.Contains(got, want) {
+				return fmt.Sprintf("IPVS on %s lacks %q:\n%s", node, want, got)
+			}
+			return ""
+		})
+	}
 }
 
 // podsOn returns the sorted names of the application's pods on some nodes.

@@ -100,6 +100,11 @@ func TestHarmfulUpgradesAreRefused(t *testing.T) {
 		"director.nodeSelector.zone=b":            "all of first",
 		"realServer.tolerations[0].key=other":     "all of first",
 		"manager.metricsPort=7957":                "host port 7957",
+		"pool.interface.name=eht0":                "Verify that eht0",
+		"pool.nodeSelector.matchLabels.zone=b":    "all of first",
+		"pool.guard=Disabled":                     "must stay enabled",
+		"pool.ipvs.tcpTimeout=1.5h":               "tcpTimeout must be whole seconds",
+		"fullnameOverride=edge":                   "Set it to lvs-operator,",
 	} {
 		c.upgrade(t, values, want)
 	}
@@ -161,4 +166,28 @@ func TestUnchangedValuesAreNotRefused(t *testing.T) {
 	c.install(t, "--values", filepath.Join(root, "test/released/testdata/14dc05b5/every-value.yaml"),
 		"--set", "monitoring.podMonitor=false,monitoring.prometheusRule=false")
 	c.upgrade(t, "director.logLevel=warn", "")
+}
+
+func TestUpgradesThatStopAllDirectorsAreRefused(t *testing.T) {
+	c := newCluster(t)
+	digest := "sha256:" + strings.Repeat("a", 64)
+	c.install(t, "--set", "controlPlane.address=192.168.11.100,image.digest="+digest)
+	file := filepath.Join(t.TempDir(), "objects.yaml")
+	must(t, os.WriteFile(file, []byte("---"+runningObjects), 0o600))
+	c.run(t, "KUBECTL", "apply", "-f", file)
+	c.run(t, "KUBECTL", "patch", "daemonset", "lvs-operator-director", "--namespace", namespace, "--subresource=status", "--type=merge",
+		"-p", `{"status":{"desiredNumberScheduled":3}}`)
+	const unavailable = "director.updateStrategy.rollingUpdate.maxUnavailable="
+	affinity := func(kind, key, operator, value string) string {
+		path := "director.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms[0]." + kind + "[0]"
+		return fmt.Sprintf("%[1]s.key=%s,%[1]s.operator=%[3]s,%[1]s.values={%[4]s}", path, key, operator, value)
+	}
+	c.upgrade(t, unavailable+"3", "all 3 directors")
+	c.upgrade(t, unavailable+"67%", "all 3 directors")
+	c.upgrade(t, affinity("matchExpressions", "zone", "NotIn", "a"), "all of first")
+	c.upgrade(t, affinity("matchFields", "metadata.name", "In", "worker"), "all of first")
+	c.upgrade(t, "image.tag=next", "clear the digest")
+	c.upgrade(t, affinity("matchExpressions", "zone", "In", "a")+","+unavailable+"66%,image.tag=next,image.digest=,"+
+		"fullnameOverride=lvs-operator,commonLabels.team=net,pool.nodeSelector.matchLabels.zone=a", "")
+	c.upgrade(t, "director.updateStrategy.type=OnDelete,commonLabels.team=other", "")
 }

@@ -19,7 +19,7 @@ func TestChartRejectsOutdatedCRDs(t *testing.T) {
 		}
 	}
 	render := func(arguments ...string) error {
-		_, err := template(t, append(arguments, "--dry-run=server", "--kubeconfig", kubeconfig)...)
+		_, err := template(t, append(arguments, "--set", "image.tag=dev", "--dry-run=server", "--kubeconfig", kubeconfig)...)
 		return err
 	}
 	without := func(definition, field string) []string {

@@ -40,11 +40,11 @@ func TestRBACMatchesGoldenFile(t *testing.T) {
 	}
 }
 
-// allPermissions lists the permissions of all components, helm test and the uninstall Job.
+// allPermissions lists the permissions of all components, helm test and the Jobs.
 func allPermissions(t *testing.T) string {
 	t.Helper()
-	testing := hooks(t, "--set", "services.enabled=true")
-	maps.DeleteFunc(testing, func(key string, _ *unstructured.Unstructured) bool { return !strings.HasSuffix(key, "-test") })
+	testing := hooks(t, "--set", "services.enabled=true,crds.enabled=true")
+	maps.DeleteFunc(testing, func(key string, _ *unstructured.Unstructured) bool { return strings.HasSuffix(key, "-uninstall") })
 	return permissions(t, testing) + permissions(t, kustomize(t, "config/default")) + permissions(t, kustomize(t, "config/manager")) + permissions(t, kustomize(t, "config/uninstall"))
 }
 

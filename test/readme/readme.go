@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,10 +18,15 @@ var (
 	// A shell word is single-quoted or has no spaces. The README needs no other quoting.
 	shellWord = regexp.MustCompile(`'[^']*'|\S+`)
 	yamlBlock = regexp.MustCompile("(?ms)^```yaml\n(.*?)^```")
+	// valuesBlock holds chart values, which the reader adds to valuesFile.
+	valuesBlock = regexp.MustCompile("(?ms)^```yaml values\n(.*?)^```")
 )
 
+const valuesFile = "values.yaml"
+
 // Command returns the arguments, without the program, of the first indented command that starts
-// with prefix. Paths below charts/ and config/ are made absolute.
+// with prefix. Paths below charts/ and config/ are made absolute. values.yaml becomes a temporary
+// file with the chart values that precede the command.
 func Command(t *testing.T, prefix string) []string {
 	t.Helper()
 	return CommandIn(t, root(), prefix)
@@ -29,8 +35,10 @@ func Command(t *testing.T, prefix string) []string {
 // CommandIn is Command with the paths of another checkout.
 func CommandIn(t *testing.T, checkout, prefix string) []string {
 	t.Helper()
+	var before strings.Builder
 	for line := range strings.Lines(strings.ReplaceAll(text(t), "\\\n", " ")) {
 		if !strings.HasPrefix(line, "    "+prefix) {
+			before.WriteString(line)
 			continue
 		}
 		arguments := shellWord.FindAllString(line, -1)[1:]
@@ -42,6 +50,9 @@ func CommandIn(t *testing.T, checkout, prefix string) []string {
 			if strings.HasPrefix(word, "charts/") || strings.HasPrefix(word, "config/") {
 				arguments[i] = filepath.Join(checkout, word)
 			}
+			if word == valuesFile {
+				arguments[i] = saveValues(t, before.String())
+			}
 		}
 		return arguments
 	}
@@ -49,7 +60,39 @@ func CommandIn(t *testing.T, checkout, prefix string) []string {
 	return nil
 }
 
-// Example returns the object of the first YAML block.
+// Values returns the blocks of chart values in a Markdown text.
+func Values(markdown string) (blocks []string) {
+	for _, match := range valuesBlock.FindAllStringSubmatch(markdown, -1) {
+		blocks = append(blocks, match[1])
+	}
+	return blocks
+}
+
+// ValuesFile returns the path of the values file in the arguments of a Helm command.
+func ValuesFile(t *testing.T, arguments []string) string {
+	t.Helper()
+	i := slices.IndexFunc(arguments, func(argument string) bool { return filepath.Base(argument) == valuesFile })
+	if i < 0 {
+		t.Fatalf("README.md: %q has no values file", arguments)
+	}
+	return arguments[i]
+}
+
+func saveValues(t *testing.T, markdown string) string {
+	t.Helper()
+	values := []byte(strings.Join(Values(markdown), ""))
+	// Helm would silently use only the last of two equal keys.
+	if _, err := yaml.YAMLToJSONStrict(values); err != nil || len(values) == 0 {
+		t.Fatalf("README.md: the chart values before a command are missing or invalid: %v", err)
+	}
+	path := filepath.Join(t.TempDir(), valuesFile)
+	if err := os.WriteFile(path, values, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// Example returns the object of the first manifest.
 func Example(t *testing.T) *unstructured.Unstructured {
 	t.Helper()
 	block := yamlBlock.FindStringSubmatch(text(t))

@@ -1,0 +1,101 @@
+package docs
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"sigs.k8s.io/yaml"
+)
+
+// valuesInfo is the info string of a fenced block with chart values.
+const valuesInfo = "yaml values"
+
+func valuesBlocks(page string) (blocks []string) {
+	for _, block := range fencedBlock.FindAllStringSubmatch(page, -1) {
+		if block[1] == valuesInfo {
+			blocks = append(blocks, block[2])
+		}
+	}
+	return blocks
+}
+
+// TestValuesBlocksHoldChartValues checks the top level. test/install passes the blocks to Helm.
+func TestValuesBlocksHoldChartValues(t *testing.T) {
+	var defaults map[string]any
+	if err := yaml.Unmarshal([]byte(read(t, "charts/lvs-operator/values.yaml")), &defaults); err != nil {
+		t.Fatal(err)
+	}
+	for _, page := range files(t, ".", "*.md") {
+		for _, block := range valuesBlocks(read(t, page)) {
+			var values map[string]any
+			if err := yaml.UnmarshalStrict([]byte(block), &values); err != nil || len(values) == 0 {
+				t.Errorf("%s has an empty or invalid block of values: %v", page, err)
+			}
+			for key := range values {
+				if _, known := defaults[key]; !known {
+					t.Errorf("%s sets %s, which is not a chart value", page, key)
+				}
+			}
+		}
+	}
+}
+
+func TestOneInstallationIsRecommended(t *testing.T) {
+	command := regexp.MustCompile(`(?m)^    (make image|kubectl apply -f config/default/|helm install ).*$`)
+	installation := func(page string) []string {
+		text := read(t, page)
+		blocks := valuesBlocks(text)
+		if len(blocks) == 0 {
+			t.Fatalf("%s has no chart values", page)
+		}
+		return append(blocks[:1], command.FindAllString(text, -1)...)
+	}
+	want := installation("README.md")
+	if len(want) != 4 || !strings.Contains(want[0], "flowCache: {enabled: true}") || !strings.HasSuffix(want[3], " --values values.yaml") {
+		t.Fatalf("README.md has %q, want values with the flow cache, and three commands", want)
+	}
+	for _, page := range []string{"docs/quickstart.md", "docs/guides/install.md"} {
+		if diff := cmp.Diff(want, installation(page)); diff != "" {
+			t.Errorf("the installations differ (-README.md +%s):\n%s", page, diff)
+		}
+	}
+	if got := installation("charts/lvs-operator/README.md")[0]; got != want[0] {
+		t.Errorf("the chart's README has the values %q, want %q", got, want[0])
+	}
+}
+
+// Applying such a manifest would replace spec.allow, and with it the reader's ranges.
+func TestNoExampleOverwritesTheChartsPool(t *testing.T) {
+	for _, page := range files(t, ".", "*.md") {
+		for _, block := range fencedBlock.FindAllStringSubmatch(read(t, page), -1) {
+			for document := range strings.SplitSeq(block[2], "\n---") {
+				var object struct {
+					Kind     string
+					Metadata struct{ Name string }
+				}
+				if yaml.Unmarshal([]byte(document), &object) == nil && object.Kind == "DirectorPool" && object.Metadata.Name == "default" {
+					t.Errorf("%s has a manifest of the DirectorPool default; show a block of %q instead", page, valuesInfo)
+				}
+			}
+		}
+	}
+}
+
+func TestCheckAdvisesOnTheChecklist(t *testing.T) {
+	var advised []string
+	item := regexp.MustCompile(`(?m)^\t\t(?:\{|\t)"([\w.\[\]]+)", "`)
+	for _, match := range item.FindAllStringSubmatch(read(t, "cmd/kubectl-lvs/preflight/advice.go"), -1) {
+		advised = append(advised, match[1])
+	}
+	// This value leaves no object in the cluster.
+	advised = append(advised, "crds.enabled")
+	listed := tableKeys(read(t, "docs/guides/production.md"), 1)
+	slices.Sort(advised)
+	slices.Sort(listed)
+	if diff := cmp.Diff(listed, advised); diff != "" {
+		t.Errorf("the items differ (-checklist +kubectl lvs check):\n%s", diff)
+	}
+}

@@ -1,0 +1,129 @@
+//go:build install && envtest
+
+package install
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+var (
+	// example matches a block of values or manifests, or a Helm command that changes single values.
+	example = regexp.MustCompile("(?m)^( *)```(yaml|yaml values)\n((?s:.*?))^ *```|^ {4,}helm upgrade lvs-operator charts/\\S+ (.* --set.*)$")
+	// gitOpsGroup marks the manifests of TestGitOpsExamples.
+	gitOpsGroup = regexp.MustCompile(`apiVersion: \S*(argoproj|fluxcd)[.]io/`)
+	shellWord   = regexp.MustCompile(`'[^']*'|\S+`)
+)
+
+// TestGuidesKeepServicesWorking applies the examples of each page in order, on top of the recommended installation.
+func TestGuidesKeepServicesWorking(t *testing.T) {
+	c := newRunningCluster(t)
+	c.addMonitoringCRDs(t)
+	c.install(t)
+	top, topErr := filepath.Glob(root + "/docs/*.md")
+	below, belowErr := filepath.Glob(root + "/docs/*/*.md")
+	must(t, errors.Join(topErr, belowErr))
+	count := 0
+	for _, page := range slices.Concat([]string{root + "/README.md"}, top, below) {
+		text, err := os.ReadFile(page)
+		must(t, err)
+		found := examples(string(text))
+		if count += len(found); len(found) == 0 {
+			continue
+		}
+		t.Run(strings.TrimPrefix(page, root+"/"), func(t *testing.T) {
+			address := c.reset(t)
+			for _, match := range found {
+				t.Logf("applying\n%s", match[0])
+				c.applyExample(t, match)
+				c.awaitServices(t, address, "")
+			}
+		})
+	}
+	if count < 20 {
+		t.Errorf("found only %d examples", count)
+	}
+
+	for want, page := range map[string]string{
+		"has lost":   "```yaml values\nservices: {withoutClass: false}\n```",
+		"is pending": "```yaml\napiVersion: lvs-operator.io/v1alpha1\nkind: DirectorPool\nmetadata: {name: default}\nspec: {nodeSelector: {}, allow: []}\n```",
+	} {
+		t.Run("notices that a Service "+want, func(t *testing.T) {
+			address := c.reset(t)
+			c.applyExample(t, examples(page)[0])
+			c.awaitServices(t, address, want)
+		})
+	}
+}
+
+func examples(page string) [][]string {
+	return slices.DeleteFunc(example.FindAllStringSubmatch(strings.ReplaceAll(page, "\\\n", " "), -1), func(match []string) bool {
+		return gitOpsGroup.MatchString(match[3])
+	})
+}
+
+// reset returns to the first revision with one Service, and returns that Service's address.
+func (c runningCluster) reset(t *testing.T) string {
+	t.Helper()
+	c.run(t, "KUBECTL", "delete", "services,virtualservers,addressclaims", "-A", "-l", "component!=apiserver,!helm.sh/chart")
+	c.run(t, "KUBECTL", "delete", "directorpools", "--all")
+	must(t, c.helm(t, "rollback", "lvs-operator", "1", "--namespace", namespace, "--history-max=0"))
+	return c.addExistingService(t)
+}
+
+func (c runningCluster) applyExample(t *testing.T, match []string) {
+	t.Helper()
+	indent, form, command := match[1], match[2], match[4]
+	content := strings.ReplaceAll("\n"+match[3], "\n"+indent, "\n")
+	file := filepath.Join(t.TempDir(), "example.yaml")
+	must(t, os.WriteFile(file, []byte(content), 0o600))
+	switch form {
+	case "yaml values":
+		must(t, c.helm(t, upgradeCommand("--reuse-values", "--set", "skipCRDCheck=true", "--values", file)...))
+	case "yaml":
+		for _, object := range decode(t, []byte(content)) {
+			target := &corev1.Namespace{}
+			if target.Name = object.GetNamespace(); target.Name != "" {
+				must(t, client.IgnoreAlreadyExists(c.Client.Create(t.Context(), target)))
+			}
+			// Examples share names, and some fields are immutable.
+			if object.GetKind() != "DirectorPool" {
+				object.SetNamespace(cmp.Or(target.Name, "default"))
+				must(t, client.IgnoreNotFound(c.Client.Delete(t.Context(), object)))
+			}
+		}
+		c.run(t, "KUBECTL", "apply", "-f", file)
+	default:
+		var arguments []string
+		for _, word := range shellWord.FindAllString(command, -1) {
+			arguments = append(arguments, strings.Trim(word, "'"))
+		}
+		must(t, c.helm(t, upgradeCommand(arguments...)...))
+	}
+}
+
+func (c cluster) addMonitoringCRDs(t *testing.T) {
+	t.Helper()
+	var text string
+	for _, kind := range []string{"PodMonitor", "PrometheusRule"} {
+		text += fmt.Sprintf(`---
+{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: %[2]s.monitoring.coreos.com}, spec: {
+  group: monitoring.coreos.com, scope: Namespaced, names: {kind: %[1]s, plural: %[2]s}, versions: [
+  {name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}
+`, kind, strings.ToLower(kind)+"s")
+	}
+	file := filepath.Join(t.TempDir(), "crds.yaml")
+	must(t, os.WriteFile(file, []byte(text), 0o600))
+	c.run(t, "KUBECTL", "apply", "-f", file)
+	c.run(t, "KUBECTL", "wait", "--for=condition=Established", "crd", "--all")
+}
