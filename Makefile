@@ -257,7 +257,7 @@ bench-checks: ## Compare the CPU time of 5,000 health checks a minute with keepa
 
 .PHONY: fuzz
 fuzz: ## Fuzz each decoder and parser for FUZZTIME.
-	@for pkg in $$(grep -rl '^func Fuzz' --include='*_test.go' cmd internal | xargs -n1 dirname | sort -u); do \
+	@for pkg in $$(grep -rl '^func Fuzz' --include='*_test.go' cmd controllers internal | xargs -n1 dirname | sort -u); do \
 	  for target in $$($(GO) test -list '^Fuzz' ./$$pkg | grep ^Fuzz); do \
 	    echo "== $$pkg $$target"; $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) ./$$pkg; done; done
 
