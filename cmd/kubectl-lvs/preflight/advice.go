@@ -187,7 +187,10 @@ func workloadItems(in *Installation) []checklistItem {
 	}
 	return []checklistItem{
 		{"scheduler", "with mh, the newest connections also survive a director's crash", servers(couldUseMaglev)},
-		{"whenAllFail", "if a check selects a database primary, set Stop in the VirtualServer, or replicas can receive writes", servers(mayWriteToReplicas)},
+		{
+			"whenAllFail", "if a check selects a database primary, set Stop in the VirtualServer, or replicas can receive writes",
+			servers(mayWriteToReplicas),
+		},
 		{"healthChecks[].target", "add a TCP check with VirtualAddress, or a host without the VIP passes its checks", servers(trustsHostsVIP)},
 	}
 }
@@ -195,14 +198,17 @@ func workloadItems(in *Installation) []checklistItem {
 // couldUseMaglev omits the VirtualServers whose connections depend on more than the hash, and the API server's VIP, whose
 // scheduler the chart sets.
 func couldUseMaglev(spec *v1alpha1.VirtualServerSpec) bool {
-	isControlPlane := slices.ContainsFunc(spec.HealthChecks, func(c v1alpha1.HealthCheck) bool { return c.Type == v1alpha1.HealthCheckAPIServer })
+	isControlPlane := slices.ContainsFunc(spec.HealthChecks, func(c v1alpha1.HealthCheck) bool {
+		return c.Type == v1alpha1.HealthCheckAPIServer
+	})
 	return spec.Scheduler != v1alpha1.SchedulerMaglevHashing && spec.Persistence == nil && spec.Floating == nil &&
 		spec.ForwardingMethod != v1alpha1.ForwardingMethodNAT && !isControlPlane
 }
 
 // mayWriteToReplicas recognizes checked pods on the ports of MySQL, PostgreSQL, Redis and MongoDB. Hosts default to Stop.
 func mayWriteToReplicas(spec *v1alpha1.VirtualServerSpec) bool {
-	isDatabase := slices.ContainsFunc(spec.Ports, func(p v1alpha1.Port) bool { return slices.Contains([]int32{3306, 5432, 6379, 27017}, p.Port) })
+	databasePorts := []int32{3306, 5432, 6379, 27017}
+	isDatabase := slices.ContainsFunc(spec.Ports, func(p v1alpha1.Port) bool { return slices.Contains(databasePorts, p.Port) })
 	onlyPods := len(spec.RealServers) == 0 && spec.NodeSelector == nil && spec.SorryServer == nil
 	return isDatabase && onlyPods && len(spec.HealthChecks) > 0 && spec.WhenAllFail == ""
 }

@@ -63,7 +63,8 @@ func (d *Declaration) condition(servers []*v1alpha1.VirtualServer) metav1.Condit
 	const subject = "the annotation " + v1alpha1.AnnotationBalancing
 	var mistake, ignored, fields string
 	pending := len(servers) == 0
-	for _, vs := range slices.SortedFunc(slices.Values(servers), func(a, b *v1alpha1.VirtualServer) int { return cmp.Compare(a.Name, b.Name) }) {
+	byName := func(a, b *v1alpha1.VirtualServer) int { return cmp.Compare(a.Name, b.Name) }
+	for _, vs := range slices.SortedFunc(slices.Values(servers), byName) {
 		last := d.results[vs.Name]
 		pending = pending || last.version != versionOf(vs)
 		mistake = cmp.Or(mistake, last.mistake)
@@ -77,12 +78,14 @@ func (d *Declaration) condition(servers []*v1alpha1.VirtualServer) metav1.Condit
 	}
 	switch {
 	case mistake != "":
-		return metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonBalancingInvalid, Message: subject + " is refused: " + mistake}
+		message := subject + " is refused: " + mistake
+		return metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonBalancingInvalid, Message: message}
 	case pending:
 		return metav1.Condition{Status: metav1.ConditionUnknown, Reason: v1alpha1.ReasonPending, Message: subject +
 			" is validated when the manager writes the Service's VirtualServers; see the condition " + v1alpha1.ConditionAddressReady}
 	case ignored != "":
-		return metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonBalancingIgnored, Message: subject + " is valid, but " + ignored}
+		message := subject + " is valid, but " + ignored
+		return metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonBalancingIgnored, Message: message}
 	default:
 		return metav1.Condition{Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonBalancingApplied, Message: subject +
 			" sets " + cmp.Or(strings.ReplaceAll(fields, ",", ", "), "no field")}
