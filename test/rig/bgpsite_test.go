@@ -15,7 +15,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/yaml"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/load"
@@ -43,11 +42,15 @@ type bgpSite struct {
 
 func newBGPSite(t *testing.T, directors int, changes ...func(*v1alpha1.DirectorPoolSpec)) bgpSite {
 	t.Helper()
-	var example v1alpha1.DirectorPool
-	rigtest.Must(t, yaml.UnmarshalStrict([]byte(rigtest.GuideExample(t, "yaml")), &example))
 	s := bgpSite{routers: []string{network.Router}, pool: pool{rigtest.New(t, slices.Insert(changes, 0, func(spec *v1alpha1.DirectorPoolSpec) {
-		example.Spec.Allow[0].RealServers = spec.Allow[0].RealServers
-		spec.Allow, spec.BGP, spec.Election.Preemption.Delay = example.Spec.Allow, example.Spec.BGP, new(seconds(5))
+		spec.Allow = []v1alpha1.AllowRule{{
+			Name:        "services",
+			Services:    v1alpha1.ServicesAutomatic,
+			Addresses:   []v1alpha1.AddressRange{"203.0.113.0/27", "2001:db8:113::/120"},
+			RealServers: spec.Allow[0].RealServers,
+		}}
+		spec.BGP = rigtest.GuideBGP(t)
+		spec.Election.Preemption.Delay = new(seconds(5))
 	})...)}}
 	s.Create(t, bgpSecret())
 	for range directors {

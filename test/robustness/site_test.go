@@ -18,7 +18,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/yaml"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
@@ -92,10 +91,8 @@ func newSite(t *testing.T) *site {
 }
 
 func poolSpec(t *testing.T) func(*v1alpha1.DirectorPoolSpec) {
-	var example v1alpha1.DirectorPool
-	rigtest.Must(t, yaml.UnmarshalStrict([]byte(rigtest.GuideExample(t, "yaml")), &example))
 	return func(spec *v1alpha1.DirectorPoolSpec) {
-		spec.BGP = example.Spec.BGP
+		spec.BGP = rigtest.GuideBGP(t)
 		spec.Election.Preemption.Delay = &metav1.Duration{Duration: 13 * time.Second}
 		if *racks {
 			useRacks(spec)

@@ -10,22 +10,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
-// bgpGuide is docs/guides/bgp.md in the guest.
-const bgpGuide = network.BinDir + "/bgp.md"
-
-// GuideExample returns the first code block of a language in the manual's page on BGP.
-func GuideExample(t *testing.T, language string) string {
-	t.Helper()
-	page, err := os.ReadFile(bgpGuide)
-	Must(t, err)
-	_, rest, _ := strings.Cut(string(page), "```"+language+"\n")
-	block, _, found := strings.Cut(rest, "```")
-	if !found {
-		t.Fatalf("the BGP guide has no code block for %s", language)
-	}
-	return block
-}
-
 // prepareRouter makes a host hash addresses and ports, and writes its configuration file. Policy 1
 // would use the random hash of the sender's socket, which survives a veth pair.
 func prepareRouter(t *testing.T, host, config string) (file string) {
