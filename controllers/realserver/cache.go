@@ -58,6 +58,9 @@ func slimVirtualServer(vs *v1alpha1.VirtualServer) *v1alpha1.VirtualServer {
 	if service := vs.Labels[v1alpha1.LabelService]; service != "" {
 		slim.Labels = map[string]string{v1alpha1.LabelService: service}
 	}
+	if declared := vs.Annotations[v1alpha1.AnnotationDeclaredFields]; declared != "" {
+		slim.Annotations = map[string]string{v1alpha1.AnnotationDeclaredFields: declared}
+	}
 	if accepted := meta.FindStatusCondition(vs.Status.Conditions, v1alpha1.ConditionAccepted); accepted != nil {
 		slim.Status.Conditions = []metav1.Condition{{Type: accepted.Type, Status: accepted.Status, LastTransitionTime: accepted.LastTransitionTime}}
 	}
@@ -107,5 +110,5 @@ func slimSlice(slice *discoveryv1.EndpointSlice, node string) *discoveryv1.Endpo
 
 // admissionInputs returns the parts of a VirtualServer that can change whether it is accepted.
 func admissionInputs(vs *v1alpha1.VirtualServer) any {
-	return []any{vs.Generation, vs.Labels[v1alpha1.LabelService], vs.Status.Conditions}
+	return []any{vs.Generation, vs.Labels[v1alpha1.LabelService], vs.Annotations, vs.Status.Conditions}
 }

@@ -17,12 +17,15 @@ func TestAdmissionInputsTriggerReconcile(t *testing.T) {
 	reporting := func(kind string) v1alpha1.VirtualServer {
 		return v1alpha1.VirtualServer{Status: v1alpha1.VirtualServerStatus{Conditions: []metav1.Condition{{Type: kind, Status: metav1.ConditionFalse}}}}
 	}
+	var declaring v1alpha1.VirtualServer
+	declaring.Annotations = map[string]string{v1alpha1.AnnotationDeclaredFields: "healthChecks"}
 	for name, test := range map[string]struct {
 		after v1alpha1.VirtualServer
 		want  bool
 	}{
 		"the spec":          {v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Generation: 1}}, true},
 		"a Service's label": {v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{v1alpha1.LabelService: "web"}}}, true},
+		"declared checks":   {declaring, true},
 		"Accepted":          {reporting(v1alpha1.ConditionAccepted), true},
 		"Ready":             {reporting(v1alpha1.ConditionReady), false},
 	} {

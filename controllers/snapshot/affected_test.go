@@ -184,10 +184,17 @@ func TestStatusUpdateAffectsNothing(t *testing.T) {
 	reported.Status.Conditions = []metav1.Condition{{Type: "Ready"}}
 	edited.Generation++
 	drained.Annotations = map[string]string{v1alpha1.AnnotationDrainedServers: "192.168.11.135"}
+	declared := before.DeepCopy()
+	declared.Annotations = map[string]string{v1alpha1.AnnotationDeclaredFields: "healthChecks"}
 	for name, tc := range map[string]struct {
 		after *v1alpha1.VirtualServer
 		want  []string
-	}{"status": {reported, nil}, "spec": {edited, []string{"192.168.11.200"}}, "drained by an annotation": {drained, []string{"192.168.11.200"}}} {
+	}{
+		"status":                   {reported, nil},
+		"spec":                     {edited, []string{"192.168.11.200"}},
+		"drained by an annotation": {drained, []string{"192.168.11.200"}},
+		"declared by its Service":  {declared, []string{"192.168.11.200"}},
+	} {
 		t.Run(name, func(t *testing.T) {
 			c := read(t, 0, snapshottest.Cluster(before.DeepCopy())...)
 			wantAffected(t, c.Set(t.Context(), tc.after).Keys, tc.want...)

@@ -120,6 +120,17 @@ func slimRealServerNode(node *v1alpha1.RealServerNode) *v1alpha1.RealServerNode 
 	return slim
 }
 
+// serverAnnotations returns the annotations of a VirtualServer that plans read, or nil.
+func serverAnnotations(vs *v1alpha1.VirtualServer) map[string]string {
+	var kept metav1.ObjectMeta
+	for _, name := range []string{v1alpha1.AnnotationDrainedServers, v1alpha1.AnnotationDeclaredFields} {
+		if value, set := vs.Annotations[name]; set {
+			metav1.SetMetaDataAnnotation(&kept, name, value)
+		}
+	}
+	return kept.Annotations
+}
+
 // slimVirtualServer keeps the fields that plans depend on, plus the status and the names of its
 // field managers, from which the reporter decides whether to write. Strings that many objects
 // repeat, such as real server addresses, are interned.
@@ -136,9 +147,7 @@ func slimVirtualServer(vs *v1alpha1.VirtualServer) *v1alpha1.VirtualServer {
 	if service := vs.Labels[v1alpha1.LabelService]; service != "" {
 		slim.Labels = map[string]string{v1alpha1.LabelService: service}
 	}
-	if drained, set := vs.Annotations[v1alpha1.AnnotationDrainedServers]; set {
-		slim.Annotations = map[string]string{v1alpha1.AnnotationDrainedServers: drained}
-	}
+	slim.Annotations = serverAnnotations(vs)
 	// Cloning drops the spare capacity that the decoder left.
 	slim.Spec.RealServers = slices.Clone(vs.Spec.RealServers)
 	slim.Status.RealServers = slices.Clone(vs.Status.RealServers)

@@ -112,6 +112,32 @@ func Services(spec *v1alpha1.VirtualServerSpec) []string {
 
 // checksOfPorts returns the distinct health checks of a candidate for all ports of a service.
 func (r *resolver) checksOfPorts(vs *parsed.VirtualServer, c *candidate, key netstate.DestinationKey, ports []parsed.Port) []Check {
+	checks := r.requestedChecks(vs, c, key, ports)
+	if !vs.ServiceDeclaresChecks {
+		return checks
+	}
+	return slices.DeleteFunc(checks, func(check Check) bool { return !c.belongsToService(check.Probe.Target) })
+}
+
+// belongsToService reports whether a check of the candidate stays within the Service's own pods. The manager
+// withdraws other declared checks, but it may see a new endpoint later than a director, or be unavailable.
+func (c *candidate) belongsToService(target health.Target) bool {
+	if c.pod == nil || c.anyPort {
+		return false
+	}
+	if !c.pod.HostNetwork || target.Type.Portless() {
+		return true
+	}
+	protocol := netstate.TCP
+	if target.Type == health.DNS || target.Type == health.UDP {
+		protocol = netstate.UDP
+	}
+	return slices.ContainsFunc(slices.Concat(c.ports...), func(p EndpointPort) bool {
+		return p.Number == target.Port && p.Protocol == protocol
+	})
+}
+
+func (r *resolver) requestedChecks(vs *parsed.VirtualServer, c *candidate, key netstate.DestinationKey, ports []parsed.Port) []Check {
 	if !ports[0].Fixed {
 		return checksOf(vs.Checks, key, r.canProbeVIP(c, ports[0]))
 	}

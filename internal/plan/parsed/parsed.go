@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -50,6 +51,9 @@ type VirtualServer struct {
 	HostMethod  forwarding.Method
 	RealServers []RealServer
 	Checks      []Check
+	// ServiceDeclaresChecks means that the Checks come from the author of a Service, who may have no
+	// right to VirtualServers.
+	ServiceDeclaresChecks bool
 	// Service holds the IPVS options, except for the PersistencePrefix.
 	Service netstate.Service
 	// prefix4 and prefix6 are the persistence prefixes of each family.
@@ -100,6 +104,7 @@ func Parse(obj *v1alpha1.VirtualServer) (VirtualServer, error) {
 	if vs.ForService() {
 		vs.reservePortNames()
 	}
+	vs.ServiceDeclaresChecks = slices.Contains(strings.Split(obj.Annotations[v1alpha1.AnnotationDeclaredFields], ","), "healthChecks")
 	vs.Drained = parseDrained(obj.Annotations[v1alpha1.AnnotationDrainedServers])
 	return vs, nil
 }
