@@ -11,6 +11,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -46,11 +47,15 @@ func TestRollback(t *testing.T) {
 	earlier := s.awaitImage(t, func(string) bool { return true })
 
 	s.wantNoFailure(t, "upgrade", addresses, func() {
-		s.applyCRDs(t, next.Root)
-		noError(t, next.Install(t.Context(), withCache(values)...))
+		noError(t, next.Install(t.Context(), append(withCache(values), "crds.enabled=true")...))
 		s.awaitImage(t, func(image string) bool { return image != earlier })
 	})
 	wantOpen()
+	// Only the chart's Job can have added this field to the CRD.
+	limited := newVirtualServer("limited", "192.168.11.202", func(spec *v1alpha1.VirtualServerSpec) {
+		spec.ConnectionLimit = &v1alpha1.ConnectionLimit{PerSecond: 100}
+	})
+	noError(t, s.api.Create(t.Context(), limited, client.DryRunAll, client.FieldValidation(metav1.FieldValidationStrict)))
 	s.wantNoFailure(t, "rollback", addresses, func() {
 		noError(t, next.Helm(t.Context(), "rollback", deploy.Release, "--namespace", deploy.Namespace))
 		s.awaitImage(t, func(image string) bool { return image == earlier })
