@@ -103,8 +103,7 @@ director:
   # By default, directors tolerate all taints.
   tolerations:
   - operator: Exists
-  # Prefer nodeSelector. The manager's choice ignores affinity, and a director that affinity evicts
-  # does not restore its node.
+  # Prefer nodeSelector, because a director that affinity evicts does not restore its node.
   affinity: {}
   priorityClassName: system-node-critical
   # Defaults to {type: RollingUpdate, rollingUpdate: {maxUnavailable: 1}}. maxSurge must be 0.

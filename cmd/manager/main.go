@@ -132,7 +132,7 @@ func addControllers(mgr manager.Manager, o options) error {
 	}
 	if o.directors > 0 {
 		chooser := &directornodes.Controller{
-			Client: mgr.GetClient(), Labels: o.directorLabels, Count: o.directors, Networks: nodes.Networks,
+			Client: mgr.GetClient(), Labels: o.directorLabels, Affinity: o.directorAffinity, Count: o.directors, Networks: nodes.Networks,
 			Events: mgr.GetEventRecorder("lvs-manager"), Now: time.Now, ControlPlane: o.controlPlane.IsValid(), Namespace: o.namespace,
 		}
 		if err := chooser.SetupWithManager(mgr); err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -9,9 +10,11 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+	corev1 "k8s.io/api/core/v1"
 	metavalidation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/service"
@@ -29,6 +32,7 @@ type options struct {
 	dialects, extraClasses []string
 	directors              int
 	directorLabels         map[string]string
+	directorAffinity       *nodeaffinity.NodeSelector
 	metrics, health        string
 	version                bool
 	logLevel               slog.Level
@@ -52,6 +56,7 @@ func parse(args []string) (options, error) {
 	f.IntVar(&o.directors, "directors", 0,
 		"number of nodes to label as director nodes, unless you have labeled any yourself; 0 disables this")
 	f.StringToStringVar(&o.directorLabels, "director-labels", map[string]string{"lvs-operator.io/director": "true"}, "labels that mark director nodes")
+	f.Func("director-affinity", "required node affinity of the directors, as a `JSON` object with nodeSelectorTerms", o.setDirectorAffinity)
 	f.StringVar(&o.kubeconfig, "kubeconfig", "", "kubeconfig file (default: the pod's service account)")
 	controlplane.AddFlag(f, &o.controlPlane)
 	f.StringVar(&o.metrics, "metrics-bind-address", ":7962", "address and port for /metrics; 0 disables it")
@@ -69,6 +74,19 @@ func parse(args []string) (options, error) {
 		return o, fmt.Errorf("--log-level %q must be one of debug, info, warn, error", level)
 	}
 	return o, o.validate()
+}
+
+func (o *options) setDirectorAffinity(text string) error {
+	var selector corev1.NodeSelector
+	err := json.Unmarshal([]byte(text), &selector)
+	if err != nil {
+		return err
+	}
+	if len(selector.NodeSelectorTerms) == 0 {
+		return errors.New("it has no nodeSelectorTerms")
+	}
+	o.directorAffinity, err = nodeaffinity.NewNodeSelector(&selector)
+	return err
 }
 
 func (o options) validate() error {

@@ -14,3 +14,15 @@ func TestExtraClasses(t *testing.T) {
 		t.Error("an invalid class was accepted")
 	}
 }
+
+func TestDirectorAffinity(t *testing.T) {
+	const valid = `{"nodeSelectorTerms": [{"matchExpressions": [{"key": "edge", "operator": "Exists"}]}]}`
+	if o, err := parse([]string{"--director-affinity", valid}); err != nil || o.directorAffinity == nil {
+		t.Errorf("a valid affinity gives %v and the error %v", o.directorAffinity, err)
+	}
+	for _, invalid := range []string{"edge=true", "{}", `{"nodeSelectorTerms": [{"matchExpressions": [{"key": "edge", "operator": "Is"}]}]}`} {
+		if _, err := parse([]string{"--director-affinity", invalid}); err == nil {
+			t.Errorf("the affinity %s is accepted", invalid)
+		}
+	}
+}

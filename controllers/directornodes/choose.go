@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
@@ -19,6 +20,8 @@ const lostAfter = 5 * time.Minute
 type choice struct {
 	// labels are written onto chosen nodes. A node must already have the required ones.
 	labels, required map[string]string
+	// affinity is the directors' required node affinity, or nil.
+	affinity *nodeaffinity.NodeSelector
 	// count is the desired number of director nodes.
 	count int
 	// controlPlane adds all control plane nodes, unless count is 0.
@@ -28,7 +31,7 @@ type choice struct {
 	// ranges has a function for each address range of each pool. It reports whether a director on a node would
 	// join that pool and be on the range's network.
 	ranges []announces
-	// joinsPool reports whether a director on a node would join any pool.
+	// joinsPool reports whether a director on a node would run, and join any pool.
 	joinsPool func(*corev1.Node) bool
 	// directors is keyed by node.
 	directors map[string]directorState
@@ -123,7 +126,7 @@ func readiness(node *corev1.Node) corev1.NodeCondition {
 	return corev1.NodeCondition{}
 }
 
-// isLost reports whether a node is being deleted, is in no pool, or has been NotReady for lostAfter.
+// isLost reports whether a node is being deleted, can run no director of any pool, or has been NotReady for lostAfter.
 func (c choice) isLost(node *corev1.Node) bool {
 	return node.DeletionTimestamp != nil || !c.joinsPool(node) ||
 		!isReady(node) && c.now.Sub(readiness(node).LastTransitionTime.Time) >= lostAfter

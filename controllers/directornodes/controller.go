@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/tools/events"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
@@ -33,7 +34,9 @@ type Controller struct {
 	Client client.Client
 	// Labels is the node selector of the directors. See splitSelector for which keys are written.
 	Labels map[string]string
-	Count  int
+	// Affinity is the required node affinity of the directors, or nil.
+	Affinity *nodeaffinity.NodeSelector
+	Count    int
 	// ControlPlane also makes every control plane node a director.
 	ControlPlane bool
 	// Namespace is the operator's own.
@@ -135,7 +138,7 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 // warnNoNode reports that no director can run. Nothing else would: directors write all other status.
 func (c *Controller) warnNoNode(ctx context.Context, pools v1alpha1.DirectorPoolList, ch choice) {
 	message := fmt.Sprintf("No node has the labels %s, and the manager can choose none: it needs a Ready, schedulable Linux node "+
-		"within the pool's nodeSelector and on the network of the pool's addresses", labels.Set(c.Labels))
+		"on the network of the pool's addresses, within the nodeSelectors of the pool and of a BGP peer, and within the directors' affinity", labels.Set(c.Labels))
 	if len(ch.required) > 0 {
 		message += " that already has " + labels.Set(ch.required).String()
 	}
@@ -148,7 +151,7 @@ func (c *Controller) warnNoNode(ctx context.Context, pools v1alpha1.DirectorPool
 // choice reads the criteria. Without a DirectorPool no director is needed. During an
 // uninstallation, a node is unlabeled once its director has left.
 func (c *Controller) choice(ctx context.Context, pools v1alpha1.DirectorPoolList, networks map[string][]netip.Prefix) (choice, error) {
-	ch := choice{now: c.Now(), controlPlane: c.ControlPlane}
+	ch := choice{now: c.Now(), controlPlane: c.ControlPlane, affinity: c.Affinity}
 	ch.labels, ch.required = splitSelector(c.Labels)
 	var directors v1alpha1.DirectorList
 	if err := c.Client.List(ctx, &directors); err != nil {

@@ -39,21 +39,23 @@ func (c choice) additionForRange(working, eligible []*corev1.Node) *corev1.Node 
 // setPools derives the criteria that depend on the pools. It sorts them.
 func (c *choice) setPools(pools []v1alpha1.DirectorPool, networks map[string][]netip.Prefix) {
 	poolOf := membership(pools, c.labels)
-	c.joinsPool = func(node *corev1.Node) bool { return poolOf(node) >= 0 }
+	c.joinsPool = func(node *corev1.Node) bool { return c.mayRun(node) && poolOf(node) >= 0 }
 	for i := range pools {
+		hasPeer := peering(pools[i].Spec.BGP, c.labels)
+		serves := func(node *corev1.Node) bool { return c.mayRun(node) && poolOf(node) == i && hasPeer(node) }
 		addresses, anywhere := neededNetworks(&pools[i].Spec, networks)
 		if bgp := pools[i].Spec.BGP; bgp != nil && bgp.RackLabel != "" {
 			c.rackLabel = bgp.RackLabel
 			anywhere = true
 		}
 		if anywhere || len(networks) == 0 {
-			c.ranges = append(c.ranges, func(node *corev1.Node) bool { return poolOf(node) == i })
+			c.ranges = append(c.ranges, serves)
 			continue
 		}
 		for _, r := range addresses {
 			beside := func(network netip.Prefix) bool { return overlapsAny(network, iprange.Ranges{r}) }
 			c.ranges = append(c.ranges, func(node *corev1.Node) bool {
-				return slices.ContainsFunc(networks[node.Name], beside) && poolOf(node) == i
+				return slices.ContainsFunc(networks[node.Name], beside) && serves(node)
 			})
 		}
 	}
@@ -66,16 +68,44 @@ func membership(pools []v1alpha1.DirectorPool, written labels.Set) func(*corev1.
 	})
 	selectors := make([]labels.Selector, len(pools))
 	for i := range pools {
-		selector, err := metav1.LabelSelectorAsSelector(&pools[i].Spec.NodeSelector)
-		if err != nil {
-			selector = labels.Nothing()
-		}
-		selectors[i] = selector
+		selectors[i] = selectorOf(&pools[i].Spec.NodeSelector)
 	}
 	return func(node *corev1.Node) int {
 		labeled := labels.Merge(node.Labels, written)
 		return slices.IndexFunc(selectors, func(s labels.Selector) bool { return s.Matches(labeled) })
 	}
+}
+
+// peering returns whether a director on a node would connect to a peer. It is true without BGP.
+func peering(bgp *v1alpha1.BGP, written labels.Set) func(*corev1.Node) bool {
+	if bgp == nil || len(bgp.Peers) == 0 {
+		return func(*corev1.Node) bool { return true }
+	}
+	selectors := make([]labels.Selector, len(bgp.Peers))
+	for i, peer := range bgp.Peers {
+		selectors[i] = selectorOf(cmp.Or(peer.NodeSelector, &metav1.LabelSelector{}))
+	}
+	return func(node *corev1.Node) bool {
+		labeled := labels.Merge(node.Labels, written)
+		return slices.ContainsFunc(selectors, func(s labels.Selector) bool { return s.Matches(labeled) })
+	}
+}
+
+// selectorOf returns a selector that matches nothing if from is invalid.
+func selectorOf(from *metav1.LabelSelector) labels.Selector {
+	selector, err := metav1.LabelSelectorAsSelector(from)
+	if err != nil {
+		return labels.Nothing()
+	}
+	return selector
+}
+
+// mayRun reports whether the directors' node affinity would admit a node, once it is labeled.
+func (c *choice) mayRun(node *corev1.Node) bool {
+	if c.affinity == nil {
+		return true
+	}
+	return c.affinity.Match(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node.Name, Labels: labels.Merge(node.Labels, c.labels)}})
 }
 
 // neededNetworks returns the addresses on whose networks a pool's directors must be, unless they can

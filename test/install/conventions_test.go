@@ -44,6 +44,11 @@ func TestConventionalValues(t *testing.T) {
 		{"image.repository=r,image.digest=" + digest, director, pod + "containers.image", "r@" + digest},
 		{"image.tag=1,image.digest=" + digest, manager, pod + "containers.image", ":1@" + digest},
 		{"director.affinity.podAffinity.a=b", director, pod + "affinity.podAffinity.a", "b"},
+		{
+			"director.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms[0].matchFields[0].key=k",
+			manager, pod + "containers.args",
+			`--director-affinity={"nodeSelectorTerms":[{"matchFields":[{"key":"k"}]}]} --log-level=info --services-without-class]`,
+		},
 		{"director.priorityClassName=high", director, pod + "priorityClassName", "high"},
 		{"realServer.priorityClassName=", agent, pod + "priorityClassName", "<nil>"},
 		{"manager.priorityClassName=high", manager, pod + "priorityClassName", "high"},

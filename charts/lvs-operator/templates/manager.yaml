@@ -91,6 +91,9 @@ spec:
         {{- if include "lvs-operator.choosesDirectors" . }}
         - --directors={{ .Values.services.directors }}
         - --director-labels={{ include "lvs-operator.directorLabels" . }}
+        {{- with ((.Values.director.affinity).nodeAffinity).requiredDuringSchedulingIgnoredDuringExecution }}
+        - {{ toJson . | printf "--director-affinity=%s" | toJson }}
+        {{- end }}
         {{- end }}
         {{- if eq (toString .Values.services.internalClients) "ClusterProxy" }}
         - --internal-clients=ClusterProxy
