@@ -12,7 +12,7 @@ import (
 func TestSourceVersionIsNamedEverywhere(t *testing.T) {
 	for file, want := range map[string]string{
 		"charts/lvs-operator/Chart.yaml": "\nversion: " + version.Source + "\nappVersion: v" + version.Source + "\n",
-		"CHANGELOG.md":                   "\n## " + version.Source + "\n",
+		"CHANGELOG.md":                   "\n## " + version.Source + " (",
 		"docs/upgrade.md":                "\n| " + version.Source + " |",
 	} {
 		if text, err := os.ReadFile(filepath.Join("../..", file)); err != nil || !strings.Contains(string(text), want) {

@@ -142,7 +142,7 @@ func (f *Facts) loadBalancers() (Status, string) {
 	for _, known := range []struct{ image, advice string }{
 		{"metallb", "MetalLB: see docs/guides/from-metallb.md"},
 		{"klipper-lb", "ServiceLB of K3s: start the servers with --disable=servicelb"},
-		{"kube-vip", "kube-vip: if it handles Services, " + byClass},
+		{"kube-vip", "kube-vip: if it handles Services, see docs/guides/from-kube-vip.md"},
 		{"purelb", "PureLB: " + byClass},
 		{"openelb", "OpenELB: " + byClass},
 		{"keepalived", "keepalived: see docs/guides/from-keepalived.md"},
