@@ -13,8 +13,9 @@ import (
 )
 
 // preparationTimeout is how long a free address waits for an agent to prepare a real server. The VIP
-// is then programmed anyway, so that its status names the problem.
-const preparationTimeout = 3 * OccupiedInterval
+// is then programmed anyway, so that its status names the problem. During an installation, the agent
+// of a busy node can be tens of seconds behind the directors.
+const preparationTimeout = 10 * OccupiedInterval
 
 // heldPlan is the plan of a VIP that an AddressCheck is probing for.
 type heldPlan struct {
