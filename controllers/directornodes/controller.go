@@ -138,7 +138,8 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 // warnNoNode reports that no director can run. Nothing else would: directors write all other status.
 func (c *Controller) warnNoNode(ctx context.Context, pools v1alpha1.DirectorPoolList, ch choice) {
 	message := fmt.Sprintf("No node has the labels %s, and the manager can choose none: it needs a Ready, schedulable Linux node "+
-		"on the network of the pool's addresses, within the nodeSelectors of the pool and of a BGP peer, and within the directors' affinity", labels.Set(c.Labels))
+		"on the network of the pool's addresses, within the nodeSelectors of the pool and of a BGP peer, "+
+		"and within the directors' affinity", labels.Set(c.Labels))
 	if len(ch.required) > 0 {
 		message += " that already has " + labels.Set(ch.required).String()
 	}
