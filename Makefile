@@ -172,6 +172,8 @@ e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PA
 e2e-rig:
 	rm -rf out/previous && mkdir -p out/previous && git archive $(ROLLBACK_TO) | tar -x -C out/previous
 	$(GO) -C out/previous build -buildvcs=false -o bin/ ./cmd/director ./cmd/realserver
+	rm -rf out/0.3.0 && mkdir -p out/0.3.0 && git archive 2726f18 | tar -x -C out/0.3.0
+	$(GO) -C out/0.3.0 build -buildvcs=false -o ../previous/bin/0.3.0/ ./cmd/director ./cmd/realserver
 	$(RIG) -timeout 150m ./test/rig -args -all $(if $(VIRTUAL_TIME),-virtual-time) -previous $(abspath out/previous/bin)
 	$(MAKE) robustness FOR=3m
 	$(MAKE) robustness REPLAY=test/robustness/testdata

@@ -78,7 +78,7 @@ func TestBGPPolicy(t *testing.T) {
 	t.Run("an older director", func(t *testing.T) {
 		node.AwaitCondition(t, v1alpha1.ConditionRoutePolicyEnforced, v1alpha1.ReasonEnforced)
 		older := s.AddNode(t, network.Director(2), map[string]string{objects.DirectorLabel: "true"})
-		older.Director.Program = rigtest.Previous(t, "director")
+		older.Director.Program = rigtest.Version03(t, "director")
 		older.Director.Start(t)
 		wantMentions(t, node.AwaitCondition(t, v1alpha1.ConditionRoutePolicyEnforced, v1alpha1.ReasonOlderDirector), older.Name)
 		awaitSecondRouter(t, spreadVIP, true)

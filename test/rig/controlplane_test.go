@@ -250,11 +250,11 @@ func TestControlPlaneHandovers(t *testing.T) {
 		rigtest.Terminate(t, keepalived[0], syscall.SIGTERM)
 	})
 
-	t.Run("rollback", func(t *testing.T) {
+	t.Run("rollback to 0.3.0", func(t *testing.T) {
 		for _, node := range c.Directors {
-			node.Director.Program = rigtest.Previous(t, "director")
-			node.Agent.Program = rigtest.Previous(t, "realserver")
-			// The last release uses the Service kubernetes.
+			node.Director.Program = rigtest.Version03(t, "director")
+			node.Agent.Program = rigtest.Version03(t, "realserver")
+			// That version uses the Service kubernetes.
 			rigtest.Sh(t, node.Name, "ip rule del to "+network.ControlPlane+" prohibit")
 			for _, daemon := range []*rigtest.Daemon{node.Director, node.Agent} {
 				daemon.Flags = nil
