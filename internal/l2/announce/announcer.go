@@ -204,23 +204,6 @@ func (a *Announcer) Defend(vip netip.Addr) error {
 	}
 }
 
-// PointTo announces once that a VIP belongs to another host. Without it, neighbors would keep
-// sending to this director for a minute or more. The error is ErrSilent if this director advertises
-// the VIP or the interface is not ready, ErrStale, or a socket error.
-func (a *Announcer) PointTo(vip netip.Addr, owner ethernet.MAC) error {
-	vip, ok := ethernet.Normalize(vip)
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	switch {
-	case !ok || a.vips.announces(vip) || !a.link.ready() || !a.link.canSend(vip):
-		return ErrSilent
-	case !a.link.checkFence(a.handleStaleFrame):
-		return ErrStale
-	default:
-		return a.link.send(vip, ethernet.GratuitousFor(a.link.state.MAC, owner, vip, a.vips.flags[vip])...)
-	}
-}
-
 // Claims returns the claims of held VIPs by other hosts. The channel is never closed. It buffers a
 // few hundred claims; further ones are dropped and counted.
 func (a *Announcer) Claims() <-chan Claim { return a.conflicts.claims }

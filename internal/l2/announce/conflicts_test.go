@@ -82,6 +82,26 @@ func TestPointToAnnouncesOtherOwner(t *testing.T) {
 	})
 }
 
+// The API server's VIP is often the only one, and a family without VIPs has no socket.
+func TestPointToAfterTheLastVIP(t *testing.T) {
+	for vip, want := range map[netip.Addr]int{vip4: 2, vip6: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			b := startFixture(t, nil)
+			b.Advertise(vip)
+			synctest.Wait()
+			b.SetVIPs(nil)
+			synctest.Wait()
+			if err := b.PointTo(vip, otherHost); err != nil {
+				t.Fatalf("PointTo(%s) = %v", vip, err)
+			}
+			port := b.net.ports[len(b.net.ports)-1]
+			if sent := port.take(); len(sent) != want || !port.isClosed() {
+				t.Errorf("%s: sent %d frames, want %d; the socket is closed: %t", vip, len(sent), want, port.isClosed())
+			}
+		})
+	}
+}
+
 func TestConflictMonitorLimitsClaimsPerVIPAndHost(t *testing.T) {
 	m := newConflictMonitor()
 	for i, step := range []struct {

@@ -84,11 +84,16 @@ func (l *fencedLink) send(vip netip.Addr, frames ...[]byte) error {
 	if !l.canSend(vip) {
 		return ErrSilent
 	}
+	return l.sendOn(l.ports[ethernet.FamilyOf(vip)], frames)
+}
+
+// sendOn is like send, with a socket that may be the caller's.
+func (l *fencedLink) sendOn(port ethernet.Port, frames [][]byte) error {
 	for _, frame := range frames {
 		if fresh, stalls := l.fence.state(); !fresh || stalls != l.drainedStalls {
 			return ErrStale
 		}
-		if err := l.ports[ethernet.FamilyOf(vip)].Send(frame); err != nil {
+		if err := port.Send(frame); err != nil {
 			l.sendErrors++
 			return err
 		}
