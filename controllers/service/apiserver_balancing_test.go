@@ -206,6 +206,7 @@ func TestDeclaredBalancing(t *testing.T) {
 		"mistakes": testMistakes, "new mistake": testMistakeOnNewService, "removal": testRemoval, "edits": testEdits,
 		"apply": testServerSideApply, "hosts": testChecksAvoidHosts, "host network": testChecksOnHostNetwork,
 		"pool": testPoolLimits, "method": testForwardingMethod, "ranges": testPortRanges, "policy": testAdmissionPolicy,
+		"dual stack": testDualStack,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, testCluster{c.Server, t}) })
 	}

@@ -128,8 +128,8 @@ func start(crdDirectories ...string) (s *Server, err error) {
 	// envtest sets this flag only if etcd's help lists it, which that of 3.4 does not.
 	s.environment.ControlPlane.Etcd = &envtest.Etcd{}
 	s.environment.ControlPlane.Etcd.Configure().Set("unsafe-no-fsync", "true")
-	// Room for thousands of Services.
-	s.environment.ControlPlane.GetAPIServer().Configure().Set("service-cluster-ip-range", "10.0.0.0/16")
+	// Room for thousands of Services, also with both families.
+	s.environment.ControlPlane.GetAPIServer().Configure().Set("service-cluster-ip-range", "10.0.0.0/16,fd00:10::/112")
 	// The names of test nodes do not resolve.
 	s.environment.ControlPlane.GetAPIServer().Configure().Set("kubelet-preferred-address-types", "InternalIP")
 	if s.Config, err = s.environment.Start(); err != nil {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"syscall"
 	"testing"
@@ -230,6 +231,27 @@ func (c *controlPlane) deleteVIP(t *testing.T) (create func()) {
 	}
 }
 
+// roll replaces the programs of one node after the other, and checks that the VIP's clients do not notice.
+func (c *controlPlane) roll(t *testing.T, director, agent string) {
+	t.Helper()
+	c.awaitSynced(t)
+	failing, survived := c.observe(t, apiEndpoint, func() {
+		for _, node := range c.Directors {
+			node.Director.Program = director
+			node.Agent.Program = agent
+			for _, daemon := range []*rigtest.Daemon{node.Agent, node.Director} {
+				daemon.Replace(t)
+				daemon.AwaitReady(t)
+			}
+			c.AwaitCandidates(t)
+			c.awaitSynced(t)
+		}
+	})
+	if failing > 0 || slices.Contains(slices.Collect(maps.Values(survived)), false) {
+		t.Errorf("connections failed for %s, and these watches survived: %v", failing, survived)
+	}
+}
+
 func TestControlPlaneHandovers(t *testing.T) {
 	rigtest.Long(t)
 	c := newControlPlane(t)
@@ -248,6 +270,12 @@ func TestControlPlaneHandovers(t *testing.T) {
 	c.takeOver(t, func() {
 		rigtest.Terminate(t, keepalived[1], syscall.SIGTERM)
 		rigtest.Terminate(t, keepalived[0], syscall.SIGTERM)
+	})
+
+	t.Run("rollback and upgrade", func(t *testing.T) {
+		director, agent := c.Directors[0].Director.Program, c.Directors[0].Agent.Program
+		c.roll(t, rigtest.Previous(t, "director"), rigtest.Previous(t, "realserver"))
+		c.roll(t, director, agent)
 	})
 
 	t.Run("rollback to 0.3.0", func(t *testing.T) {
