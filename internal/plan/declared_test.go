@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
@@ -22,6 +23,10 @@ func TestDeclaredChecksReachOnlyTheServicesPods(t *testing.T) {
 	addRealServer := func(s *Snapshot) {
 		s.VirtualServers[0].Spec.RealServers = []v1alpha1.RealServer{{Address: "192.168.11.135"}}
 	}
+	addSelector := func(s *Snapshot) {
+		s.Endpoints = nil
+		s.VirtualServers[0].Spec.PodSelector = &metav1.LabelSelector{}
+	}
 	ssh := v1alpha1.HealthCheck{Type: v1alpha1.HealthCheckTCP, Port: 22}
 	for name, tc := range map[string]struct {
 		pods   []Pod
@@ -34,6 +39,7 @@ func TestDeclaredChecksReachOnlyTheServicesPods(t *testing.T) {
 		"another port of a pod":       {pods: []Pod{pod}, check: ssh, target: "10.244.1.5:22", permitted: true},
 		"a host in the EndpointSlice": {change: addHost, check: ssh, target: "192.168.11.135:22"},
 		"a host in the spec":          {change: addRealServer, check: ssh, target: "192.168.11.135:22"},
+		"a pod of a podSelector":      {pods: []Pod{pod}, change: addSelector, check: ssh, target: "10.244.1.5:22"},
 		"another port of a node":      {pods: []Pod{onNode}, check: ssh, target: "192.168.11.31:22"},
 		"the target port of a node": {
 			pods: []Pod{onNode}, check: v1alpha1.HealthCheck{Type: v1alpha1.HealthCheckTCP}, target: "192.168.11.31:80", permitted: true,
