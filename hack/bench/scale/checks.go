@@ -18,25 +18,24 @@ func measureChecks(ctx context.Context, rig *harness.Rig, page string, out io.Wr
 	var table strings.Builder
 	out = io.MultiWriter(&table, out)
 	origin, _ := harness.Summarize(rig.Origin())
-	fmt.Fprint(out, origin, "\n\n| check | system | checks per minute | CPU time per minute | per check |\n|---|---|---|---|---|\n")
+	fmt.Fprint(out, origin, "\n\n| check | system | checks per minute | CPU time per check |\n|---|---|---|---|\n")
 	base, err := checkUsage(ctx, rig, "from-nothing", healthCheck(v1alpha1.HealthCheckTCP, time.Hour))
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "| none | ours | %.0f | %.1f s | |\n", base.Checks, base.CPUSeconds)
 	for _, kind := range []v1alpha1.HealthCheckType{v1alpha1.HealthCheckTCP, v1alpha1.HealthCheckHTTP} {
 		baseline, err := checkUsage(ctx, rig, "keepalived-"+string(kind), nil)
 		if err != nil {
 			return err
 		}
 		baselineMs := 1000 * baseline.CPUSeconds / baseline.Checks
-		fmt.Fprintf(out, "| %s | keepalived | %.0f | %.1f s | %.2f ms |\n", kind, baseline.Checks, baseline.CPUSeconds, baselineMs)
+		fmt.Fprintf(out, "| %s | keepalived | %.0f | %.2f ms |\n", kind, baseline.Checks, baselineMs)
 		director, err := checkUsage(ctx, rig, "from-nothing", healthCheck(kind, plan.FastCheckSeconds*time.Second))
 		if err != nil {
 			return err
 		}
 		directorMs := 1000 * (director.CPUSeconds - base.CPUSeconds) / director.Checks
-		fmt.Fprintf(out, "| %s | ours | %.0f | %.1f s | %.2f ms (%.1f×) |\n", kind, director.Checks, director.CPUSeconds, directorMs, directorMs/baselineMs)
+		fmt.Fprintf(out, "| %s | ours | %.0f | %.2f ms (%.1f×) |\n", kind, director.Checks, directorMs, directorMs/baselineMs)
 	}
 	if page == "" {
 		return nil

@@ -19,6 +19,8 @@ type line struct {
 	// baselineCount virtual servers.
 	baselineSystem system
 	baselineCount  int
+	// minCount is the smallest count that has a cell.
+	minCount int
 }
 
 func lines() []line {
@@ -30,7 +32,7 @@ func lines() []line {
 		{name: "statuses", figure: statuses, baselineSystem: bare},
 		{name: "memory", figure: memory},
 		{name: "memory, peak", figure: memoryPeak},
-		{name: "CPU", figure: idleCPU, baselineCount: 500},
+		{name: "CPU", figure: idleCPU, baselineCount: 500, minCount: 11}, // --rest measures a nearly empty director.
 		{name: "requests", figure: idleRequests, baselineCount: 500},
 		{name: "takeover, first", figure: takeoverFirst, baselineCount: 10},
 		{name: "takeover, all", figure: takeover, minus: takeoverFirst, baselineSystem: bare},
@@ -93,6 +95,9 @@ func report(rows []row) string {
 
 // cell formats a value and its ratio to the baseline.
 func (l line) cell(rows []row, count int) string {
+	if count < l.minCount {
+		return ""
+	}
 	value := l.value(rows, ours, count)
 	text := format(value, units(l.figure))
 	var baseline float64
