@@ -48,6 +48,24 @@ func toleratesForeignAnswers(t *testing.T, p pool) {
 	active.AwaitCondition(t, v1alpha1.ConditionAddressConflict, v1alpha1.ReasonNoConflict)
 }
 
+// TestAnotherAnnouncerLeaves lets the router announce the VIP for seconds and then give it up, as a
+// MetalLB speaker does when it outlives the others.
+func TestAnotherAnnouncerLeaves(t *testing.T) {
+	rigtest.Long(t)
+	p := newPair(t)
+	active, _ := p.roles(t)
+	// A new interval restarts the announcements, which would repair the client's entry for 40 s.
+	p.PatchPool(t, `{"spec":{"announcement":{"refreshInterval":"4m"}}}`)
+	time.Sleep(45 * time.Second)
+	wantNoFailures(t, rigtest.Requests(t, rigtest.HTTP(webVIP), 1))
+	rigtest.Sh(t, network.Router, "ip address add "+webVIP+"/32 dev eth0")
+	rigtest.Sh(t, network.Router, "busybox arping -U -c 4 -I eth0 "+webVIP)
+	rigtest.Sh(t, network.Router, "ip address del "+webVIP+"/32 dev eth0")
+	const neighbor = "ip neighbor show " + webVIP
+	awaitOutput(t, 0, network.Client, neighbor, network.Outside()[0].MAC, true)
+	awaitOutput(t, 10*time.Second, network.Client, neighbor, active.MAC, true)
+}
+
 // reportsDroppedAnnouncements drops the announcements on their way to the standby, as port security does.
 func reportsDroppedAnnouncements(t *testing.T, p pool) {
 	active, standby := p.roles(t)

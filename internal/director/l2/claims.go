@@ -168,6 +168,8 @@ type claimant struct {
 type lastClaim struct {
 	peer string
 	at   time.Time
+	// reclaimed means that the VIP was announced again after the host had stopped answering.
+	reclaimed bool
 }
 
 func (c lastClaim) expired() bool { return time.Since(c.at) > ConflictExpiry }

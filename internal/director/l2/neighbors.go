@@ -2,6 +2,7 @@ package l2
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net/netip"
 	"slices"
@@ -69,13 +70,12 @@ func (m *Monitor) nextRound() []netip.Addr {
 func (m *Monitor) correctNeighbors(ctx context.Context, network Network, announcer Announcer) {
 	ticker := time.NewTicker(reclaimInterval)
 	defer ticker.Stop()
-	var reclaimed map[netip.Addr]bool
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			reclaimed = m.reclaim(ctx, network, announcer, reclaimed)
+			m.reclaim(ctx, network, announcer)
 		case <-m.withdrawal:
 			for vips := m.nextRound(); len(vips) > 0; vips = m.nextRound() {
 				m.redirect(ctx, network, announcer, vips)
@@ -117,28 +117,45 @@ func (m *Monitor) leads(vip netip.Addr) bool {
 	return view.Groups[view.GroupOf(vip)].Leader
 }
 
-// reclaim announces the VIPs in conflict for which no other host answers any longer, and returns
-// them. It skips those in done, the previous result.
-func (m *Monitor) reclaim(ctx context.Context, network Network, announcer Announcer, done map[netip.Addr]bool) map[netip.Addr]bool {
-	var vips []netip.Addr
-	for _, conflict := range m.Conflicts() {
-		vips = append(vips, conflict.VIP)
+// reclaim announces the VIPs in conflict for which no other host answers any longer, once after each claim.
+func (m *Monitor) reclaim(ctx context.Context, network Network, announcer Announcer) {
+	for batch := range slices.Chunk(m.unreclaimed(), neighbor.MaxTargets) {
+		found, err := network.Probe(ctx, batch)
+		// A busy director may stall in every probe, and a needless announcement does less harm than a missing one.
+		if err != nil && !errors.Is(err, neighbor.ErrStalled) {
+			return
+		}
+		free := slices.DeleteFunc(batch, func(vip netip.Addr) bool { return len(found.Answers[vip]) > 0 })
+		m.markReclaimed(free)
+		announcer.Repeat(free...)
 	}
-	vips = slices.Compact(vips)
-	if len(vips) == 0 {
-		return nil
-	}
-	vips = vips[:min(len(vips), neighbor.MaxTargets)]
-	found, err := network.Probe(ctx, vips)
-	if err != nil {
-		return done
-	}
-	free := map[netip.Addr]bool{}
-	for _, vip := range vips {
-		free[vip] = len(found.Answers[vip]) == 0
-		if free[vip] && !done[vip] {
-			announcer.Repeat(vip)
+}
+
+// unreclaimed returns the VIPs that another host has claimed since they were last reclaimed.
+func (m *Monitor) unreclaimed() []netip.Addr {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	vips := map[netip.Addr]bool{}
+	view := m.env.View()
+	for number := range view.Groups {
+		for key, claim := range m.claimsOf(view, number) {
+			if !claim.reclaimed && !claim.expired() {
+				vips[key.vip] = true
+			}
 		}
 	}
-	return free
+	return slices.Collect(maps.Keys(vips))
+}
+
+func (m *Monitor) markReclaimed(vips []netip.Addr) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, set := range m.conflicts {
+		for key, claim := range set.claims {
+			if slices.Contains(vips, key.vip) {
+				claim.reclaimed = true
+				set.claims[key] = claim
+			}
+		}
+	}
 }
