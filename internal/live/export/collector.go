@@ -74,8 +74,9 @@ type Collector struct {
 	MaxSeries int
 	Log       *slog.Logger
 
-	// mu keeps concurrent scrapes from occupying more than one CPU.
-	mu sync.Mutex
+	// turn keeps concurrent scrapes from occupying more than one CPU.
+	turn     chan struct{}
+	makeTurn sync.Once
 }
 
 // Describe implements prometheus.Collector. It sends nothing, which spares each scrape the
@@ -89,8 +90,17 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.makeTurn.Do(func() { c.turn = make(chan struct{}, 1) })
+	select {
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
+	case <-ctx.Done():
+		// Waiting scrapes would fill the server's slots, and it would then refuse all metrics.
+		c.Log.Warn("Failed to read the traffic counters", "error", "an earlier scrape is still running")
+		series{out: out}.gauge(omittedPorts, 0) // The alert adds both series.
+		series{out: out}.flag(readFailed, true)
+		return
+	}
 	ports, budget := c.Source.Ports(netip.Addr{}), c.MaxSeries
 	omitted := len(ports)
 	if !c.Agent {

@@ -10,6 +10,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
@@ -57,8 +59,12 @@ func (s *source) Probe(context.Context, live.Port) (live.Probe, error) { return 
 
 // scrape returns the sum of each metric, and the number of series with labels.
 func scrape(t rapid.TB, from *source, maxSeries int) (sums map[string]float64, series int) {
+	return gather(t, &Collector{Source: from, MaxSeries: maxSeries, Log: slog.New(slog.DiscardHandler)})
+}
+
+func gather(t rapid.TB, collector *Collector) (sums map[string]float64, series int) {
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(&Collector{Source: from, MaxSeries: maxSeries, Log: slog.New(slog.DiscardHandler)})
+	registry.MustRegister(collector)
 	families, err := registry.Gather()
 	if err != nil {
 		t.Fatal(err)
@@ -97,6 +103,36 @@ func TestUnreadCountersAreAbsent(t *testing.T) {
 	if _, found := got["lvs_virtualserver_connections_total"]; found || got["lvs_metrics_read_failed"] != 1 || got["lvs_virtualserver_ready_servers"] != 1 {
 		t.Errorf("got %v, want the failure and the ready servers, but no counter", got)
 	}
+}
+
+// stuckSource lists its ports only after release is closed.
+type stuckSource struct {
+	source
+
+	release chan struct{}
+}
+
+func (s *stuckSource) Ports(netip.Addr) []live.Port {
+	<-s.release
+	return nil
+}
+
+func TestScrapeDoesNotOutwaitItsTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stuck := &stuckSource{release: make(chan struct{})}
+		defer close(stuck.release)
+		collector := &Collector{Source: stuck, MaxSeries: DefaultMaxSeries, Log: slog.New(slog.DiscardHandler)}
+		go collector.Collect(make(chan prometheus.Metric, 10))
+		synctest.Wait()
+		start := time.Now()
+		got, _ := gather(t, collector)
+		if diff := cmp.Diff(map[string]float64{"lvs_metrics_omitted_ports": 0, "lvs_metrics_read_failed": 1}, got); diff != "" {
+			t.Errorf("the second scrape (-want +got):\n%s", diff)
+		}
+		if took := time.Since(start); took != requestTimeout {
+			t.Errorf("the second scrape took %s, want %s", took, requestTimeout)
+		}
+	})
 }
 
 func TestSeriesLimit(t *testing.T) {
