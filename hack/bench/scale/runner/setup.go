@@ -96,8 +96,9 @@ func terminate(ctx context.Context, pid int) error {
 
 // awaitVIPs waits until a director has reconciled count VIPs since it started.
 func awaitVIPs(ctx context.Context, host string, count int) error {
-	// The interval is long because each scrape costs the director CPU time.
-	return programs.Poll(ctx, time.Second, tableTimeout, func(ctx context.Context) error {
+	// A scrape costs the director CPU time for each VIP, so frequent ones would slow a large table down.
+	interval := time.Second + time.Duration(count)*5*time.Millisecond
+	return programs.Poll(ctx, interval, tableTimeout, func(ctx context.Context) error {
 		vips, err := programs.Metric(ctx, host, "lvs_director_vips")
 		if err == nil && int(vips) < count {
 			err = fmt.Errorf("%s has %.0f VIPs, want %d", host, vips, count)
