@@ -324,7 +324,7 @@ func TestInvalidNamespaceDoesNotAffectOthers(t *testing.T) {
 	agent.runtime.sandboxes = append(agent.runtime.sandboxes, podnetns.Sandbox{
 		ID: "gone", PodUID: "gone", Ready: true, NetNS: filepath.Join(t.TempDir(), "cni-1"),
 	}, podnetns.Sandbox{
-		ID: "node", PodUID: "node", Ready: true, NetNS: "/proc/self/ns/net",
+		ID: "node", PodUID: "node", Ready: true, NetNS: "/proc/thread-self/ns/net",
 	})
 	agent.SetDesired([]podstate.Pod{podWithShortLinger("gone", vip1), podWithShortLinger("node", vip1), podWithShortLinger("web", vip1)})
 	agent.until(t, "problems and a VIP", func(reports []podstate.Report) bool {
