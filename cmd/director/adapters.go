@@ -212,11 +212,14 @@ type neighbors struct {
 	link  string
 }
 
-// Lookup implements announce.Neighbors.
-func (n neighbors) Lookup(ctx context.Context, addr netip.Addr) (ethernet.MAC, bool) {
-	mac, err := n.links.Neighbor(ctx, n.link, addr)
-	if err != nil {
-		return ethernet.MAC{}, false
+// List implements announce.Neighbors.
+func (n neighbors) List(ctx context.Context) map[netip.Addr]ethernet.MAC {
+	entries, _ := n.links.Neighbors(ctx, n.link) // Without an entry, an announcement is broadcast.
+	macs := make(map[netip.Addr]ethernet.MAC, len(entries))
+	for addr, entry := range entries {
+		if mac, ok := ethernet.MACFrom(entry); ok {
+			macs[addr] = mac
+		}
 	}
-	return ethernet.MACFrom(mac)
+	return macs
 }

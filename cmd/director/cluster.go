@@ -111,6 +111,7 @@ func newCluster(ctx context.Context, o options, k *kernel.Client, log *slog.Logg
 		ControlPlane:          o.controlPlane.Addr(),
 		Leases:                &c.leases,
 		NodeRenewedAt:         c.nodeRenewedAt,
+		IsNode:                c.isNode,
 		StateDir:              o.stateDir,
 		ListDesired:           c.listDesired,
 		Changed:               func(key netstate.Key) { c.changed.Add(key) },
@@ -247,6 +248,11 @@ func (c *cluster) listDesired(ctx context.Context) (map[netstate.Key]struct{}, e
 		return nil, errors.New("nothing has been planned yet")
 	}
 	return planner.Confirm(ctx)
+}
+
+func (c *cluster) isNode(addr netip.Addr) bool {
+	planner := c.planner.Load()
+	return planner != nil && planner.Shared.IsNode(addr)
 }
 
 func (c *cluster) nodeRenewedAt(ctx context.Context, addr netip.Addr) (time.Time, error) {

@@ -23,6 +23,8 @@ type NodeStore struct {
 	nodes     map[string]nodeInfo
 	directors map[string]directorInfo
 	agents    map[string]agentInfo
+	// owners counts the nodes that have each address.
+	owners map[netip.Addr]int
 
 	// All plans share the following values. Each is computed on first use and never modified. A
 	// change that outdates one resets it to nil.
@@ -66,7 +68,10 @@ type nodeChange struct {
 
 // NewNodeStore returns an empty NodeStore.
 func NewNodeStore() *NodeStore {
-	return &NodeStore{nodes: map[string]nodeInfo{}, directors: map[string]directorInfo{}, agents: map[string]agentInfo{}}
+	return &NodeStore{
+		nodes: map[string]nodeInfo{}, directors: map[string]directorInfo{}, agents: map[string]agentInfo{},
+		owners: map[netip.Addr]int{},
+	}
 }
 
 // Set stores a Node, a Director or a RealServerNode.
@@ -80,6 +85,13 @@ func (n *NodeStore) Reserved() map[netip.Addr]string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.reservedAt(&Site{})
+}
+
+// HasAddress reports whether an address is among Reserved.
+func (n *NodeStore) HasAddress(addr netip.Addr) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.owners[addr] > 0
 }
 
 // Networks returns the networks of each node whose agent or director reports any.
@@ -138,12 +150,23 @@ func (n *NodeStore) update(object client.Object, exists bool) nodeChange {
 	}
 	if addrs := n.addressesOf(object.GetName()); !slices.Equal(oldAddrs, addrs) {
 		n.reserved = nil
+		n.countOwners(oldAddrs, -1)
+		n.countOwners(addrs, 1)
 		change.reserved = symmetricDifference(sets.New(oldAddrs...), sets.New(addrs...))
 	}
 	return change
 }
 
 // The caller of each remaining method holds n.mu.
+
+func (n *NodeStore) countOwners(addrs []netip.Addr, delta int) {
+	for _, addr := range addrs {
+		n.owners[addr] += delta
+		if n.owners[addr] == 0 {
+			delete(n.owners, addr)
+		}
+	}
+}
 
 func (n *NodeStore) updateNode(node *corev1.Node, exists bool) nodeChange {
 	old, info := n.nodes[node.Name], nodeInfo{}

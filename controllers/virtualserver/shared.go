@@ -39,6 +39,9 @@ func (s *Shared) ServiceOf(name types.NamespacedName) string {
 	return s.cluster.Servers.ServiceOf(name)
 }
 
+// IsNode reports whether an address belongs to a node.
+func (s *Shared) IsNode(addr netip.Addr) bool { return s.cluster.Nodes.HasAddress(addr) }
+
 // GatewayProblem returns why a gateway of the director's pool gets no plan, or "".
 func (s *Shared) GatewayProblem(gateway netip.Addr) string {
 	site := s.plans.currentSite()

@@ -80,6 +80,8 @@ type Config struct {
 	Leases election.Leases
 	// NodeRenewedAt is witness.Config.RenewedAt.
 	NodeRenewedAt func(context.Context, netip.Addr) (time.Time, error)
+	// IsNode reports whether an address is known to belong to a node. It may be nil.
+	IsNode func(netip.Addr) bool
 	// APIServerCheck runs the health checks of that type. It may be nil.
 	APIServerCheck health.Checker
 	// ControlPlane is the API server's VIP, or the zero Addr.
@@ -114,6 +116,9 @@ type Config struct {
 }
 
 func withDefaults(cfg Config) Config {
+	if cfg.IsNode == nil {
+		cfg.IsNode = func(netip.Addr) bool { return false }
+	}
 	if cfg.Clock == nil {
 		cfg.Clock = announce.Boottime
 	}

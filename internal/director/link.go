@@ -47,7 +47,8 @@ func (d *Director) LinkOf(vip netip.Addr) *checks.Link {
 func (s *session) newLink(name string) (link, error) {
 	announcer, err := s.director.cfg.Network.Announcer(announce.Config{
 		Interface: name, Fence: s.elections.Fence(), Refresh: s.env.View().Pool.Refresh, Urgent: &s.director.Urgent,
-		Report: func(err error) { s.director.cfg.Log.Error("Failed to announce", "interface", name, "error", err) },
+		ControlPlane: s.director.cfg.ControlPlane,
+		Report:       func(err error) { s.director.cfg.Log.Error("Failed to announce", "interface", name, "error", err) },
 	})
 	if err != nil {
 		return link{}, fmt.Errorf("announcing on %s: %w", name, err)

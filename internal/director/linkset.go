@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -30,6 +31,10 @@ type linkSet struct {
 	witnesses *witness.Tracker
 	// ping is Network.Ping.
 	ping func(ctx context.Context, index int, targets []netip.Addr) map[netip.Addr]bool
+	// isNode is Config.IsNode.
+	isNode func(netip.Addr) bool
+	// nextHopsMu keeps an older View from overwriting the next hops of a newer one.
+	nextHopsMu sync.Mutex
 }
 
 func (s *linkSet) all() []link {
@@ -93,13 +98,22 @@ func (s *linkSet) unseen() (all []l2.Unseen) {
 	return slices.Compact(all)
 }
 
-// setNextHops passes each router of the node to the announcer of its link.
-func (s *linkSet) setNextHops(routers []netip.Addr) {
-	p := s.env.View().Placement
+// updateNextHops passes each next hop of the node to the announcer of its link.
+func (s *linkSet) updateNextHops() {
+	s.nextHopsMu.Lock()
+	defer s.nextHopsMu.Unlock()
+	view := s.env.View()
+	var defaults []netip.Addr
+	for _, route := range view.Host.Facts.DefaultRoutes {
+		defaults = append(defaults, route.Gateway)
+	}
 	for _, l := range s.all() {
-		l.announcer.SetGateways(slices.DeleteFunc(slices.Clone(routers), func(addr netip.Addr) bool {
-			return p.LinkTo(addr) != l.name || slices.Contains(p.Gateways, addr)
-		}))
+		hops := slices.DeleteFunc(slices.Clone(view.Host.Facts.Gateways), func(addr netip.Addr) bool {
+			return view.Placement.LinkTo(addr) != l.name || slices.Contains(view.Placement.Gateways, addr)
+		})
+		routers, nodes := l2.SplitNextHops(hops, defaults, s.isNode)
+		l.announcer.SetGateways(routers)
+		l.announcer.SetNodes(nodes)
 	}
 }
 

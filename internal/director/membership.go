@@ -145,6 +145,9 @@ func (d *Director) Synced(pool string) {
 	d.Plans.Adopt(nil)
 	d.reevaluate()
 	d.recheckNode()
+	if s := d.current(); s != nil {
+		s.links.updateNextHops() // The nodes are known now.
+	}
 }
 
 // SetPeers sets the pool's other directors and this director's own rank.

@@ -52,7 +52,7 @@ func (s *session) runLinks(ctx context.Context) {
 
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { s.preparer.Run(ctx, s.env.View().Pool, s.links.setNextHops) })
+	wg.Go(func() { s.preparer.Run(ctx, s.env.View().Pool, s.links.updateNextHops) })
 	wg.Go(func() { s.connSync.Run(ctx) })
 	wg.Go(func() { s.director.Plans.Addresses.Run(ctx, s.links, s.elections.IsPoolAnswer) })
 	wg.Go(func() { s.firewall.Run(ctx, s.links) })

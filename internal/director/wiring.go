@@ -40,7 +40,7 @@ func newSession(sh *shared, pool state.Pool, restored *checkpoint.Checkpoint) *s
 		Reevaluate: s.evaluate.Notify,
 	}
 	s.env.Init(pool)
-	s.links = &linkSet{env: s.env, outdated: wakeup.NewSignal(), ping: sh.cfg.Network.Ping}
+	s.links = &linkSet{env: s.env, outdated: wakeup.NewSignal(), ping: sh.cfg.Network.Ping, isNode: sh.cfg.IsNode}
 	// Each step uses the parts of the earlier ones. No part calls back before session.run.
 	s.wireForwarding(restored)
 	s.wireLiveness(restored.GroupsOf(pool))

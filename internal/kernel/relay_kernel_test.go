@@ -284,11 +284,11 @@ func TestProbeDetectsAnUnreachableNeighbor(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			mac, err := l.kernel.Links.Neighbor(t.Context(), "eth0", server)
+			macs, err := l.kernel.Links.Neighbors(t.Context(), "eth0")
 			if err != nil {
 				t.Fatal(err)
 			}
-			if there == want && (mac != nil) == want {
+			if there == want && (macs[server] != nil) == want {
 				return
 			}
 			time.Sleep(50 * time.Millisecond)

@@ -36,6 +36,7 @@ type Announcer interface {
 	LinkChanged(announce.LinkState) error
 	SetOwn([]netip.Prefix)
 	SetGateways([]netip.Addr)
+	SetNodes([]netip.Addr)
 	SetDirectors([]ethernet.MAC)
 	MarkRouters([]netip.Addr)
 	Claims() <-chan announce.Claim

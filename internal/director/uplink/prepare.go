@@ -103,9 +103,9 @@ func (p *Preparer) Recheck() { p.recheck.Notify() }
 // Reset prepares the node again and audits all VIPs, because kernel state was lost.
 func (p *Preparer) Reset() { p.reset.Notify() }
 
-// Run prepares the node for the View's links until ctx ends. It passes each reading of the
-// node's gateways to setGateways.
-func (p *Preparer) Run(ctx context.Context, pool state.Pool, setGateways func([]netip.Addr)) {
+// Run prepares the node for the View's links until ctx ends. It calls inspected after each reading of the
+// node's facts.
+func (p *Preparer) Run(ctx context.Context, pool state.Pool, inspected func()) {
 	deleted, failures := false, failureStreak{}
 	for ctx.Err() == nil {
 		start := time.Now()
@@ -123,7 +123,7 @@ func (p *Preparer) Run(ctx context.Context, pool state.Pool, setGateways func([]
 			p.Record(facts, err)
 		}
 		if facts.Release != "" {
-			setGateways(facts.Gateways)
+			inspected()
 		}
 		if deleted && err == nil {
 			// The recreated interface or guard has no entries yet.

@@ -12,18 +12,20 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 )
 
-// Neighbor returns the MAC address of addr from a link's neighbor table, or nil if there is no
-// valid entry. It sends no packet.
-func (l *Links) Neighbor(ctx context.Context, link string, addr netip.Addr) (net.HardwareAddr, error) {
+// Neighbors returns the MAC addresses of the valid entries in a link's neighbor tables. It sends no packet.
+func (l *Links) Neighbors(ctx context.Context, link string) (map[netip.Addr]net.HardwareAddr, error) {
 	dev, err := l.ByName(link)
 	if err != nil {
 		return nil, err
 	}
-	entry, err := l.neighborEntry(ctx, dev, addr)
-	if err != nil || entry == nil || entry.State&(unix.NUD_INCOMPLETE|unix.NUD_FAILED) != 0 {
-		return nil, err
+	entries, err := l.neighborEntries(ctx, dev, netlink.FAMILY_ALL)
+	macs := make(map[netip.Addr]net.HardwareAddr, len(entries))
+	for i := range entries {
+		if entries[i].State&(unix.NUD_INCOMPLETE|unix.NUD_FAILED) == 0 {
+			macs[FromIP(entries[i].IP).Unmap()] = entries[i].HardwareAddr
+		}
 	}
-	return entry.HardwareAddr, nil
+	return macs, err
 }
 
 // Probe makes the kernel probe a neighbor, and returns the result of the previous probe, which may
@@ -59,9 +61,7 @@ func (l *Links) Probe(ctx context.Context, link string, addr netip.Addr) (bool, 
 
 // neighborEntry returns the entry of addr, or nil.
 func (l *Links) neighborEntry(ctx context.Context, link netlink.Link, addr netip.Addr) (*netlink.Neigh, error) {
-	neighbors, err := netns.Dump(ctx, "listing the neighbors on "+link.Attrs().Name, func() ([]netlink.Neigh, error) {
-		return l.ns.Route.NeighList(link.Attrs().Index, Family(addr))
-	})
+	neighbors, err := l.neighborEntries(ctx, link, Family(addr))
 	if err != nil {
 		return nil, err
 	}
@@ -71,4 +71,10 @@ func (l *Links) neighborEntry(ctx context.Context, link netlink.Link, addr netip
 		}
 	}
 	return nil, nil
+}
+
+func (l *Links) neighborEntries(ctx context.Context, link netlink.Link, family int) ([]netlink.Neigh, error) {
+	return netns.Dump(ctx, "listing the neighbors on "+link.Attrs().Name, func() ([]netlink.Neigh, error) {
+		return l.ns.Route.NeighList(link.Attrs().Index, family)
+	})
 }

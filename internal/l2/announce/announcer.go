@@ -116,6 +116,10 @@ func (a *Announcer) setRoleBatch(to role, vips []netip.Addr) {
 // family, even if they never requested the VIP.
 func (a *Announcer) SetGateways(gateways []netip.Addr) { a.neighbors.setGateways(gateways) }
 
+// SetNodes sets the nodes that get a directed copy of each initial burst, within maxNodeCopies. A switch that
+// suppresses ARP hides their requests, and floods no announcement to them.
+func (a *Announcer) SetNodes(nodes []netip.Addr) { a.neighbors.setNodes(nodes) }
+
 // SetDirectors sets the peers that get a unicast copy of every announcement, which disarms their kernels.
 // Switches that suppress ARP do not flood it. The Announcer retains the slice.
 func (a *Announcer) SetDirectors(macs []ethernet.MAC) { a.neighbors.setDirectors(macs) }

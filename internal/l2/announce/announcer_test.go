@@ -3,6 +3,7 @@ package announce
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/netip"
 	"slices"
 	"testing"
@@ -189,10 +190,7 @@ func TestOnlyRepetitionsArePaced(t *testing.T) {
 
 type neighborTable map[netip.Addr]ethernet.MAC
 
-func (n neighborTable) Lookup(_ context.Context, addr netip.Addr) (ethernet.MAC, bool) {
-	mac, ok := n[addr]
-	return mac, ok
-}
+func (n neighborTable) List(context.Context) map[netip.Addr]ethernet.MAC { return maps.Clone(n) }
 
 func TestGatewaysAndRequestersGetDirectedAnnouncements(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 
 // Neighbors is the kernel's neighbor table for the announcement interface.
 type Neighbors interface {
-	// Lookup returns the MAC address of addr, or false if it is unknown. Run calls it at most once
-	// per second and address, and sends no announcements while it waits.
-	Lookup(ctx context.Context, addr netip.Addr) (ethernet.MAC, bool)
+	// List returns the known MAC addresses. Run calls it at most once per second, and sends no
+	// announcements while it waits.
+	List(ctx context.Context) map[netip.Addr]ethernet.MAC
 }
 
 // Config configures an Announcer. Only Interface and Fence are required.
@@ -35,6 +35,8 @@ type Config struct {
 	// Neighbors provides the gateways' MAC addresses. If it is nil or has no entry, the
 	// announcement for a gateway is broadcast.
 	Neighbors Neighbors
+	// ControlPlane is the API server's VIP, or the zero Addr. Every node is a client of it.
+	ControlPlane netip.Addr
 	// Urgent, if not nil, is held while VIPs wait for their first announcement.
 	Urgent *wakeup.Gate
 	// Report, if not nil, is called from Run with socket errors. Run retries after a second.

@@ -13,6 +13,6 @@
 //   - fencedLink (link.go): the interface state and the fence, which every outgoing frame passes.
 //   - socketManager (sockets.go): opening, reading and reopening sockets.
 //   - schedule and pacer: when each VIP is announced.
-//   - neighborCache and directedQueue (neighbors.go): announcements to individual neighbors.
+//   - neighborCache and directedQueue (neighbors.go, directed.go): announcements to individual neighbors.
 //   - conflictMonitor (conflicts.go): reporting claims and limiting defenses.
 package announce

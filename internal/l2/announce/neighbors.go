@@ -1,11 +1,9 @@
 package announce
 
 import (
-	"context"
 	"net/netip"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
@@ -13,8 +11,9 @@ import (
 const (
 	// maxRequesters bounds the pairs of VIP and neighbor that are remembered.
 	maxRequesters = 1024
-	// lookupTTL is how long a result from the kernel's neighbor table is cached.
-	lookupTTL = time.Second
+	// maxNodeCopies bounds the product of nodes and VIPs up to which all nodes get directed announcements.
+	// At DefaultSpacing, that many take a second.
+	maxNodeCopies = 1024
 )
 
 // requester is a neighbor that has requested the MAC address of a VIP.
@@ -32,6 +31,7 @@ type target struct {
 type neighborCache struct {
 	mu         sync.Mutex
 	gateways   []netip.Addr
+	nodes      []netip.Addr
 	directors  []ethernet.MAC
 	requesters *lruMap[requester, ethernet.MAC]
 }
@@ -44,6 +44,12 @@ func (c *neighborCache) setGateways(gateways []netip.Addr) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.gateways = ethernet.NormalizeAll(gateways)
+}
+
+func (c *neighborCache) setNodes(nodes []netip.Addr) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.nodes = ethernet.NormalizeAll(nodes)
 }
 
 func (c *neighborCache) setDirectors(macs []ethernet.MAC) {
@@ -88,64 +94,19 @@ func (c *neighborCache) targets(vip netip.Addr) []target {
 	return targets
 }
 
-// directedQueue holds the directed announcements that are still unsent. They have a queue of their
-// own so that the many neighbors of one VIP do not delay the broadcasts for other VIPs. It is not
-// safe for concurrent use.
-type directedQueue struct {
-	neighbors Neighbors
-	lookups   map[netip.Addr]lookup
-	// vips is a FIFO queue without duplicates, and queued is its set.
-	vips   []netip.Addr
-	queued map[netip.Addr]bool
-	// targets are the remaining recipients for the current VIP.
-	current netip.Addr
-	targets []target
-}
-
-type lookup struct {
-	mac ethernet.MAC
-	at  time.Time
-}
-
-func newDirectedQueue(neighbors Neighbors) *directedQueue {
-	return &directedQueue{neighbors: neighbors, queued: map[netip.Addr]bool{}, lookups: map[netip.Addr]lookup{}}
-}
-
-func (q *directedQueue) add(vip netip.Addr) {
-	if !q.queued[vip] {
-		q.queued[vip] = true
-		q.vips = append(q.vips, vip)
+// nodeTargets returns the nodes of the VIP's family, or none if there are more than limit.
+func (c *neighborCache) nodeTargets(vip netip.Addr, limit int) []target {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var targets []target
+	for _, node := range c.nodes {
+		if ethernet.FamilyOf(node) != ethernet.FamilyOf(vip) || node == vip {
+			continue
+		}
+		if len(targets) == limit {
+			return nil
+		}
+		targets = append(targets, target{addr: node})
 	}
-}
-
-// pending reports whether next may be called. It gets a VIP's recipients from targetsOf.
-func (q *directedQueue) pending(targetsOf func(netip.Addr) []target) bool {
-	for len(q.targets) == 0 && len(q.vips) > 0 {
-		q.current, q.vips = q.vips[0], q.vips[1:]
-		delete(q.queued, q.current)
-		q.targets = targetsOf(q.current)
-	}
-	return len(q.targets) > 0
-}
-
-// next removes and returns the next announcement. It may block to look up the recipient's MAC address.
-func (q *directedQueue) next(ctx context.Context, now time.Time) (netip.Addr, target) {
-	to := q.targets[0]
-	q.targets = q.targets[1:]
-	if to.mac.IsZero() && q.neighbors != nil {
-		to.mac = q.lookup(ctx, to.addr, now)
-	}
-	return q.current, to
-}
-
-func (q *directedQueue) lookup(ctx context.Context, addr netip.Addr, now time.Time) ethernet.MAC {
-	if cached, ok := q.lookups[addr]; ok && now.Sub(cached.at) < lookupTTL {
-		return cached.mac
-	}
-	mac, ok := q.neighbors.Lookup(ctx, addr)
-	if !ok || !mac.IsUnicast() {
-		mac = ethernet.MAC{}
-	}
-	q.lookups[addr] = lookup{mac, now}
-	return mac
+	return targets
 }

@@ -22,11 +22,11 @@ func TestNeighborCacheListsGatewaysFirstAndOnce(t *testing.T) {
 
 func TestDirectedQueueDeduplicatesVIPsAndCachesLookups(t *testing.T) {
 	kernel := neighborTable{router4: router}
-	queue := newDirectedQueue(kernel)
+	queue := directedQueue{neighbors: kernel, clients: newTargetQueue(func(netip.Addr) []target { return []target{{addr: router4}} })}
 	sendAll := func(after time.Duration) (macs []ethernet.MAC) {
-		queue.add(vip4)
-		queue.add(vip4)
-		for queue.pending(func(netip.Addr) []target { return []target{{addr: router4}} }) {
+		queue.clients.add(vip4)
+		queue.clients.add(vip4)
+		for queue.pending() {
 			_, to := queue.next(t.Context(), epoch.Add(after))
 			macs = append(macs, to.mac)
 		}
@@ -34,7 +34,7 @@ func TestDirectedQueueDeduplicatesVIPsAndCachesLookups(t *testing.T) {
 	}
 	got := sendAll(0)
 	kernel[router4] = peer
-	got = slices.Concat(got, sendAll(lookupTTL-1), sendAll(lookupTTL))
+	got = slices.Concat(got, sendAll(tableTTL-1), sendAll(tableTTL))
 	if want := []ethernet.MAC{router, router, peer}; !slices.Equal(got, want) {
 		t.Errorf("recipients %v, want %v", got, want)
 	}

@@ -31,7 +31,8 @@ func (a *Announcer) Run(ctx context.Context) error {
 	defer a.setRunning(false)
 	sockets := newSocketManager(a.network, a, a.wake)
 	defer func() { a.report(sockets.close()) }()
-	pacer, directed := &pacer{spacing: a.cfg.Spacing}, newDirectedQueue(a.cfg.Neighbors)
+	pacer := &pacer{spacing: a.cfg.Spacing}
+	directed := &directedQueue{clients: newTargetQueue(a.directedTargets), nodes: newTargetQueue(a.nodeTargets), neighbors: a.cfg.Neighbors}
 	timer := time.NewTimer(untilEvent)
 	defer timer.Stop()
 	for ctx.Err() == nil {
@@ -97,7 +98,10 @@ func (a *Announcer) takeSocketSpec() *socketSpec {
 func (a *Announcer) sendNext(ctx context.Context, pacer *pacer, directed *directedQueue) time.Duration {
 	now := a.cfg.Now()
 	delay, first, ok := a.nextDue(now)
-	if !ok || (delay != 0 && !directed.pending(a.directedTargets)) {
+	if !ok {
+		return delay
+	}
+	if delay != 0 && !directed.pending() {
 		return delay
 	}
 	if !first {
@@ -110,10 +114,7 @@ func (a *Announcer) sendNext(ctx context.Context, pacer *pacer, directed *direct
 		a.sendDirected(directed.next(ctx, now))
 		return 0
 	}
-	vip, err := a.sendScheduled(now)
-	if err == nil {
-		directed.add(vip)
-	} else if errors.Is(err, ethernet.ErrQueueFull) {
+	if err := a.sendScheduled(now, directed); errors.Is(err, ethernet.ErrQueueFull) {
 		return queueFullDelay
 	}
 	return 0
@@ -138,17 +139,17 @@ func (a *Announcer) nextDue(now time.Time) (delay time.Duration, first, ok bool)
 	return max(0, due.Sub(now)), a.schedule.nextIsFirst(), true
 }
 
-// sendScheduled announces the VIP that is due. It returns ErrSilent if there is none.
-func (a *Announcer) sendScheduled(now time.Time) (netip.Addr, error) {
+// sendScheduled announces the VIP that is due, and queues its directed copies. It returns ErrSilent if there is none.
+func (a *Announcer) sendScheduled(now time.Time, directed *directedQueue) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.mayAnnounce() {
-		return netip.Addr{}, ErrSilent
+		return ErrSilent
 	}
 	first := a.schedule.nextIsFirst()
 	vip, ok := a.schedule.take(now)
 	if !ok {
-		return vip, ErrSilent
+		return ErrSilent
 	}
 	// The next scheduled repetition normally retries a failed send. A VIP that was held back starts
 	// over instead: in a large takeover it would otherwise wait for the repetitions of all others.
@@ -156,10 +157,16 @@ func (a *Announcer) sendScheduled(now time.Time) (netip.Addr, error) {
 	if errors.Is(err, ErrStale) || (first && errors.Is(err, ethernet.ErrQueueFull)) {
 		a.schedule.start(vip, now)
 	}
-	if err == nil && a.schedule.pastBurst(vip) {
-		a.probeForConflict(vip)
+	if err != nil {
+		return err
 	}
-	return vip, err
+	directed.clients.add(vip)
+	if a.schedule.pastBurst(vip) {
+		a.probeForConflict(vip)
+	} else {
+		directed.nodes.add(vip)
+	}
+	return nil
 }
 
 // sendGratuitous broadcasts a VIP's announcement. The caller holds mu.
@@ -190,6 +197,20 @@ func (a *Announcer) directedTargets(vip netip.Addr) []target {
 		return nil
 	}
 	return a.neighbors.targets(vip)
+}
+
+// nodeTargets returns the nodes that get a copy of a VIP's initial burst, if it is still advertised.
+func (a *Announcer) nodeTargets(vip netip.Addr) []target {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch {
+	case !a.vips.announces(vip):
+		return nil
+	case vip == a.cfg.ControlPlane:
+		return a.neighbors.nodeTargets(vip, math.MaxInt)
+	default:
+		return a.neighbors.nodeTargets(vip, maxNodeCopies/a.vips.count[ethernet.FamilyOf(vip)])
+	}
 }
 
 // sendDirected announces a VIP to one neighbor, if it is still advertised.
