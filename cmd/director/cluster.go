@@ -154,25 +154,14 @@ func (c *cluster) cacheOptions() cache.Options {
 		ByObject: map[client.Object]cache.ByObject{
 			// These are the directors' pods. Workload pods are in a separate cache.
 			&corev1.Pod{}:  {Namespaces: map[string]cache.Config{c.options.namespace: {}}, Transform: ctrlmanager.Transform(snapshot.SlimPod)},
-			&corev1.Node{}: {Transform: ctrlmanager.Transform(slimNode)},
+			&corev1.Node{}: {Transform: ctrlmanager.Transform(snapshot.SlimNode)},
 			// The status writer compares the managed fields of a Director, so they must stay.
 			&v1alpha1.Director{}:     {Transform: func(object any) (any, error) { return object, nil }},
 			&v1alpha1.DirectorPool{}: {Transform: cache.TransformStripManagedFields()},
-			&corev1.Namespace{}:      {Transform: cache.TransformStripManagedFields()},
+			&corev1.Namespace{}:      {Transform: ctrlmanager.Transform(snapshot.SlimNamespace)},
 			&corev1.Secret{}:         directorcontroller.KeysCache(c.options.namespace),
 		},
 	}
-}
-
-// slimNode keeps a node's metadata (including v1alpha1.AnnotationState), addresses, taints and
-// conditions.
-func slimNode(node *corev1.Node) *corev1.Node {
-	slim := &corev1.Node{ObjectMeta: node.ObjectMeta}
-	slim.ManagedFields = nil
-	slim.Spec.Unschedulable, slim.Spec.Taints = node.Spec.Unschedulable, node.Spec.Taints
-	slim.Status.Addresses = node.Status.Addresses
-	slim.Status.Conditions = node.Status.Conditions
-	return slim
 }
 
 // keyEvent is a change in the director that a controller must react to.

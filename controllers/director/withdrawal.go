@@ -12,6 +12,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
+	"github.com/lvs-operator/lvs-operator/internal/platform/paging"
 )
 
 // Withdraw deletes the Director of a node that has left its pool. If it was the last director, it
@@ -62,17 +63,14 @@ func hasDirector(ctx context.Context, live client.Reader, pool string) (bool, er
 
 // abandonAll calls abandon for each VirtualServer of the pool.
 func abandonAll(ctx context.Context, writer client.Client, live client.Reader, pool string, now time.Time) error {
-	var all v1alpha1.VirtualServerList
-	if err := live.List(ctx, &all); err != nil {
-		return fmt.Errorf("listing the VirtualServers of DirectorPool %s: %w", pool, err)
-	}
-	for i := range all.Items {
-		if all.Items[i].Spec.DirectorPoolName != pool {
-			continue
+	err := paging.Each(ctx, live, &v1alpha1.VirtualServerList{}, func(vs *v1alpha1.VirtualServer) error {
+		if vs.Spec.DirectorPoolName != pool {
+			return nil
 		}
-		if err := abandon(ctx, writer, &all.Items[i], now); err != nil {
-			return err
-		}
+		return abandon(ctx, writer, vs, now)
+	})
+	if err != nil {
+		return fmt.Errorf("updating the VirtualServers of DirectorPool %s: %w", pool, err)
 	}
 	return nil
 }

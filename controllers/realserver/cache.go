@@ -1,6 +1,8 @@
 package realserver
 
 import (
+	"context"
+	"reflect"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -14,6 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
+	"github.com/lvs-operator/lvs-operator/internal/platform/paging"
 )
 
 // CacheOptions restricts the Controller's cache to the node's own pods, and to the fields that the
@@ -26,13 +29,38 @@ func CacheOptions(node string) map[client.Object]cache.ByObject {
 			Transform: ctrlmanager.Transform(snapshot.SlimPod),
 		},
 		&corev1.Node{}:               {Transform: ctrlmanager.Transform(func(n *corev1.Node) *corev1.Node { return slimNode(n, node) })},
-		&corev1.Namespace{}:          {Transform: strip},
+		&corev1.Namespace{}:          {Transform: ctrlmanager.Transform(snapshot.SlimNamespace)},
 		&v1alpha1.VirtualServer{}:    {Transform: ctrlmanager.Transform(slimVirtualServer)},
 		&v1alpha1.Director{}:         {Transform: ctrlmanager.Transform(slimDirector)},
 		&v1alpha1.DirectorPool{}:     {Transform: strip},
 		&v1alpha1.RealServerNode{}:   {Field: fields.OneTermEqualSelector("metadata.name", node), Transform: strip},
 		&discoveryv1.EndpointSlice{}: {Transform: ctrlmanager.Transform(func(slice *discoveryv1.EndpointSlice) *discoveryv1.EndpointSlice { return slimSlice(slice, node) })},
 	}
+}
+
+// cachelessReader lists the same objects and fields from the API server as the cache holds.
+type cachelessReader struct {
+	client.Reader
+
+	node string
+}
+
+// List implements client.Reader.
+func (r cachelessReader) List(ctx context.Context, into client.ObjectList, options ...client.ListOption) error {
+	itemType := reflect.ValueOf(into).Elem().FieldByName("Items").Type().Elem()
+	cached := cache.ByObject{Transform: cache.TransformStripManagedFields()}
+	for kind, byObject := range CacheOptions(r.node) {
+		if reflect.TypeOf(kind).Elem() == itemType {
+			cached = byObject
+		}
+	}
+	if cached.Field != nil {
+		options = append(options, client.MatchingFieldsSelector{Selector: cached.Field})
+	}
+	return paging.List(ctx, r.Reader, into, func(object client.Object) client.Object {
+		trimmed, _ := cached.Transform(object) // None of the transforms fails.
+		return trimmed.(client.Object)
+	}, options...)
 }
 
 // identity returns the metadata that is cached for every kind.

@@ -112,16 +112,16 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 	return reconcile.Result{RequeueAfter: soonest(resyncInterval, vipsWait, forwardWait, c.startupEnd.Sub(c.Now()))}, nil
 }
 
-func (c *Controller) read(ctx context.Context, reader client.Reader, podFilter ...client.ListOption) (*inputs, error) {
+func (c *Controller) read(ctx context.Context, reader client.Reader) (*inputs, error) {
 	in := &inputs{node: c.Node, addresses: c.Addresses(), extraReserved: c.Reserved, controlPlane: c.ControlPlane}
-	return in, in.read(ctx, reader, podFilter...)
+	return in, in.read(ctx, reader)
 }
 
 // liveReader reads the inputs from the API server, bypassing the cache.
 type liveReader func(context.Context) (*inputs, error)
 
 func (c *Controller) readLive(ctx context.Context) (*inputs, error) {
-	return c.read(ctx, c.Live, client.MatchingFields{"spec.nodeName": c.Node})
+	return c.read(ctx, cachelessReader{c.Live, c.Node})
 }
 
 // observedPods is the result of Agent.Reports, indexed by pod.

@@ -139,6 +139,7 @@ func newFixture(t *testing.T, objects ...client.Object) *fixture {
 	)
 	f.api = fake.NewClientBuilder().WithScheme(scheme).WithObjects(objects...).
 		WithStatusSubresource(&corev1.Pod{}, &v1alpha1.RealServerNode{}).
+		WithIndex(&v1alpha1.RealServerNode{}, "metadata.name", func(o client.Object) []string { return []string{o.GetName()} }).
 		WithIndex(&corev1.Pod{}, "spec.nodeName", func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }).
 		Build()
 	f.restart()

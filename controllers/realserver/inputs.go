@@ -47,10 +47,10 @@ type inputs struct {
 	poolsRemoved bool
 }
 
-// read fills in the API objects. If reader holds pods of other nodes, podFilter must exclude them.
-func (in *inputs) read(ctx context.Context, reader client.Reader, podFilter ...client.ListOption) (err error) {
+// read fills in the API objects. The reader must list no pods of other nodes.
+func (in *inputs) read(ctx context.Context, reader client.Reader) (err error) {
 	var pods corev1.PodList
-	if err := list(ctx, reader, &pods, podFilter...); err != nil {
+	if err := list(ctx, reader, &pods); err != nil {
 		return fmt.Errorf("listing the node's pods: %w", err)
 	}
 	for i := range pods.Items {

@@ -1,31 +1,26 @@
 package service
 
 import (
-	"context"
-	"fmt"
-	"reflect"
 	"slices"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	toolscache "k8s.io/client-go/tools/cache"
-	"k8s.io/client-go/tools/pager"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
+	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
+	"github.com/lvs-operator/lvs-operator/internal/platform/paging"
 )
 
 const (
 	// pageSize keeps a page of a list small even if each object has the API server's maximum of 1.5 MiB.
-	pageSize = 16
+	pageSize paging.Size = 16
 	// maxNameBytes exceeds every valid name and UID. The API server does not limit them in references.
 	maxNameBytes = 256
 	// stubMarker is the annotation that explains why the cache holds only a stub of a Service. The
@@ -41,59 +36,10 @@ func CacheOptions() cache.Options {
 	byObject[&corev1.Service{}] = cache.ByObject{Transform: inPlace(trimService)}
 	byObject[&v1alpha1.VirtualServer{}] = cache.ByObject{Transform: inPlace(trimServer)}
 	byObject[&discoveryv1.EndpointSlice{}] = cache.ByObject{Transform: inPlace(trimSlice)}
-	byObject[&corev1.Namespace{}] = cache.ByObject{Transform: inPlace(trimNamespace)}
-	transforms := map[reflect.Type]toolscache.TransformFunc{}
-	for object, options := range byObject {
-		transforms[reflect.TypeOf(object)] = options.Transform
-	}
-	return cache.Options{
-		DefaultTransform: cache.TransformStripManagedFields(), ByObject: byObject,
-		NewInformer: func(lw toolscache.ListerWatcher, kind runtime.Object, resync time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
-			if trim := transforms[reflect.TypeOf(kind)]; trim != nil {
-				lw = listInPages(lw, trim)
-			}
-			return toolscache.NewSharedIndexInformer(lw, kind, resync, indexers)
-		},
-	}
-}
-
-// listInPages trims each page of a list before it requests the next. An informer that cannot stream its
-// list, as on Kubernetes 1.33, would hold all objects in full before it transforms the first.
-func listInPages(from toolscache.ListerWatcher, trim toolscache.TransformFunc) toolscache.ListerWatcher {
-	source := toolscache.ToListerWatcherWithContext(from)
-	pages := &pager.ListPager{PageSize: pageSize, PageFn: func(ctx context.Context, options metav1.ListOptions) (runtime.Object, error) {
-		page, err := source.ListWithContext(ctx, options)
-		if err != nil {
-			return nil, err
-		}
-		return page, trimList(page, trim)
-	}}
-	return &toolscache.ListWatch{
-		WatchFuncWithContext: source.WatchWithContext,
-		ListWithContextFunc: func(ctx context.Context, options metav1.ListOptions) (runtime.Object, error) {
-			// With a resourceVersion, the API server may ignore the limit.
-			options.ResourceVersion = ""
-			options.ResourceVersionMatch = ""
-			options.Limit = pageSize
-			list, _, err := pages.List(ctx, options)
-			return list, err
-		},
-	}
-}
-
-func trimList(list runtime.Object, trim toolscache.TransformFunc) error {
-	items, err := meta.ExtractList(list)
-	if err != nil {
-		return fmt.Errorf("reading a list: %w", err)
-	}
-	for i, item := range items {
-		trimmed, err := trim(item)
-		if err != nil {
-			return err
-		}
-		items[i], _ = trimmed.(runtime.Object)
-	}
-	return meta.SetList(list, items)
+	byObject[&corev1.Namespace{}] = cache.ByObject{Transform: ctrlmanager.Transform(snapshot.SlimNamespace)}
+	byObject[&corev1.Node{}] = cache.ByObject{Transform: ctrlmanager.Transform(snapshot.SlimNode)}
+	byObject[&v1alpha1.RealServerNode{}] = cache.ByObject{Transform: inPlace(trimAgent)}
+	return cache.Options{DefaultTransform: cache.TransformStripManagedFields(), ByObject: byObject, NewInformer: pageSize.NewInformer}
 }
 
 // inPlace adapts a function that trims an object in place. The function must be idempotent.
@@ -194,8 +140,8 @@ func trimSlice(slice *discoveryv1.EndpointSlice) {
 	}
 }
 
-func trimNamespace(namespace *corev1.Namespace) {
-	labels := namespace.Labels
-	*namespace = corev1.Namespace{ObjectMeta: identity(&namespace.ObjectMeta)}
-	namespace.Labels = labels
+func trimAgent(node *v1alpha1.RealServerNode) {
+	node.ObjectMeta = identity(&node.ObjectMeta)
+	node.Status.Pods = nil
+	node.Status.HandedOnPods = nil
 }

@@ -60,21 +60,42 @@ func SlimPod(pod *corev1.Pod) *corev1.Pod {
 	return slim
 }
 
-// namedPorts returns the containers of a pod that have named ports, reduced to those ports.
+// namedPorts returns one container with all named ports of a pod, or none. A container takes 400 bytes.
 func namedPorts(pod *corev1.Pod) []corev1.Container {
-	var containers []corev1.Container
+	var ports []corev1.ContainerPort
 	for i := range pod.Spec.Containers {
-		var ports []corev1.ContainerPort
 		for _, port := range pod.Spec.Containers[i].Ports {
 			if port.Name != "" {
 				ports = append(ports, corev1.ContainerPort{Name: intern(port.Name), ContainerPort: port.ContainerPort, Protocol: intern(port.Protocol)})
 			}
 		}
-		if len(ports) > 0 {
-			containers = append(containers, corev1.Container{Ports: ports})
+	}
+	if len(ports) == 0 {
+		return nil
+	}
+	return []corev1.Container{{Ports: ports}}
+}
+
+// SlimNode returns a copy of node with only the fields that directors and the manager read. It keeps all labels
+// and annotations, because a merge patch that removes the last cached one would remove the others too.
+func SlimNode(node *corev1.Node) *corev1.Node {
+	slim := &corev1.Node{ObjectMeta: node.ObjectMeta}
+	slim.ManagedFields = nil
+	slim.Spec.Unschedulable, slim.Spec.Taints = node.Spec.Unschedulable, node.Spec.Taints
+	slim.Status.Addresses = node.Status.Addresses
+	for _, condition := range node.Status.Conditions {
+		if condition.Type == corev1.NodeReady {
+			slim.Status.Conditions = []corev1.NodeCondition{condition}
 		}
 	}
-	return containers
+	return slim
+}
+
+// SlimNamespace returns a copy of namespace with only its identity and labels.
+func SlimNamespace(namespace *corev1.Namespace) *corev1.Namespace {
+	slim := &corev1.Namespace{ObjectMeta: identity(namespace.ObjectMeta)}
+	slim.Labels = namespace.Labels
+	return slim
 }
 
 // slimSlice keeps the fields of an EndpointSlice that plans depend on.
@@ -141,7 +162,7 @@ func slimVirtualServer(vs *v1alpha1.VirtualServer) *v1alpha1.VirtualServer {
 	slim.CreationTimestamp = vs.CreationTimestamp
 	for _, entry := range vs.ManagedFields {
 		if entry.Subresource == "status" {
-			slim.ManagedFields = append(slim.ManagedFields, metav1.ManagedFieldsEntry{Manager: intern(entry.Manager)})
+			slim.ManagedFields = append(slim.ManagedFields, metav1.ManagedFieldsEntry{Manager: intern(entry.Manager), Subresource: "status"})
 		}
 	}
 	if service := vs.Labels[v1alpha1.LabelService]; service != "" {

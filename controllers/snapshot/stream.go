@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/platform/paging"
 )
 
 // serverStream watches VirtualServers with less decoding than client-go, which parses each event
@@ -41,7 +42,7 @@ func (s serverStream) newInformer(lw toolscache.ListerWatcher, kind runtime.Obje
 	if _, ok := kind.(*v1alpha1.VirtualServer); ok {
 		lw = &toolscache.ListWatch{ListWithContextFunc: toolscache.ToListerWithContext(lw).ListWithContext, WatchFuncWithContext: s.watch}
 	}
-	return toolscache.NewSharedIndexInformer(lw, kind, resync, indexers)
+	return paging.DefaultSize.NewInformer(lw, kind, resync, indexers)
 }
 
 func (s serverStream) watch(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {

@@ -38,6 +38,7 @@ func ForManager(mgr manager.Manager) (*Cluster, error) {
 			&discoveryv1.EndpointSlice{}: {Transform: ctrlmanager.Transform(slimSlice)},
 			&v1alpha1.RealServerNode{}:   {Transform: ctrlmanager.Transform(slimRealServerNode)},
 		},
+		DefaultTransform:             cache.TransformStripManagedFields(),
 		DefaultUnsafeDisableDeepCopy: new(true),
 		// A premature read must fail instead of starting a watch.
 		ReaderFailOnMissingInformer: true,

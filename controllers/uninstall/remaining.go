@@ -139,7 +139,7 @@ func (r remaining) summary() string {
 // labeledNodes returns the nodes that the manager has labeled as directors.
 func (o Options) labeledNodes(ctx context.Context) ([]string, error) {
 	var nodes corev1.NodeList
-	if err := o.Client.List(ctx, &nodes); err != nil {
+	if err := o.list(ctx, &nodes); err != nil {
 		return nil, fmt.Errorf("listing nodes: %w", err)
 	}
 	var names []string

@@ -11,12 +11,14 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/platform/paging"
 )
 
 const pollInterval = 2 * time.Second
@@ -159,9 +161,24 @@ func (o Options) remaining(ctx context.Context, set *appsv1.DaemonSet) (remainin
 	return left, err
 }
 
+// trim drops the large fields that the uninstallation does not read.
+func trim(object client.Object) client.Object {
+	object.SetManagedFields(nil)
+	switch object := object.(type) {
+	case *corev1.Node:
+		object.Status = corev1.NodeStatus{}
+	case *v1alpha1.RealServerNode:
+		object.Status.HandedOnPods = nil
+	case *v1alpha1.VirtualServer:
+		delete(object.Annotations, corev1.LastAppliedConfigAnnotation)
+		object.Status.RealServers = nil
+	}
+	return object
+}
+
 // list treats a kind whose CRD is already deleted as empty.
 func (o Options) list(ctx context.Context, into client.ObjectList) error {
-	err := o.Client.List(ctx, into)
+	err := paging.List(ctx, o.Client, into, trim)
 	if meta.IsNoMatchError(err) || apierrors.IsNotFound(err) {
 		return nil
 	}

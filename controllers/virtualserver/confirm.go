@@ -12,10 +12,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/platform/paging"
 )
-
-// livePageSize is the number of VirtualServers in one uncached list request.
-const livePageSize = 500
 
 // Confirm returns the VIPs and gateways of the director's pool that must stay, based on an uncached list of
 // VirtualServers. A VIP that is absent from the result may be removed. After an error, none may be.
@@ -51,24 +49,18 @@ func (p *Planner) Confirm(ctx context.Context) (map[netstate.Key]struct{}, error
 // serversByVIP returns the UIDs of a pool's VirtualServers, by VIP.
 func serversByVIP(ctx context.Context, live client.Reader, pool string) (map[netstate.Key][]types.UID, error) {
 	byVIP := map[netstate.Key][]types.UID{}
-	for next := ""; ; {
-		var page v1alpha1.VirtualServerList
-		if err := live.List(ctx, &page, client.Limit(livePageSize), client.Continue(next)); err != nil {
-			return nil, fmt.Errorf("listing VirtualServers: %w", err)
-		}
-		for i := range page.Items {
-			if page.Items[i].Spec.DirectorPoolName != pool {
-				continue
-			}
-			for _, key := range plan.Keys(&page.Items[i]) {
-				byVIP[key] = append(byVIP[key], page.Items[i].UID)
+	err := paging.Each(ctx, live, &v1alpha1.VirtualServerList{}, func(vs *v1alpha1.VirtualServer) error {
+		if vs.Spec.DirectorPoolName == pool {
+			for _, key := range plan.Keys(vs) {
+				byVIP[key] = append(byVIP[key], vs.UID)
 			}
 		}
-		next = page.Continue
-		if next == "" {
-			return byVIP, nil
-		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("listing VirtualServers: %w", err)
 	}
+	return byVIP, nil
 }
 
 // containsAll reports whether every UID is among servers. If not, the cache is stale, and its plan

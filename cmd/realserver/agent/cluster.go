@@ -41,7 +41,9 @@ type cluster struct {
 // run restarts the controller after each failure until ctx ends. In between, pods and the node keep
 // their last desired state.
 func (c *cluster) run(ctx context.Context) {
-	c.api.Run(ctx, c.log, func() cache.Options { return cache.Options{ByObject: controller.CacheOptions(c.options.node)} }, c.setup)
+	c.api.Run(ctx, c.log, func() cache.Options {
+		return cache.Options{DefaultTransform: cache.TransformStripManagedFields(), ByObject: controller.CacheOptions(c.options.node)}
+	}, c.setup)
 }
 
 func (c *cluster) setup(mgr manager.Manager) error {

@@ -26,6 +26,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/kubeconfig"
+	"github.com/lvs-operator/lvs-operator/internal/platform/paging"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -107,6 +108,9 @@ func (a API) NewClient() (client.WithWatch, error) {
 // metrics themselves, so that the endpoint outlives a manager.
 func (a API) NewManager(options manager.Options) (manager.Manager, error) {
 	options.Scheme, options.Metrics = a.Scheme, server.Options{BindAddress: "0"}
+	if options.Cache.NewInformer == nil {
+		options.Cache.NewInformer = paging.DefaultSize.NewInformer
+	}
 	mgr, err := manager.New(a.Config, options)
 	if err != nil {
 		return nil, fmt.Errorf("creating the controller manager: %w", err)

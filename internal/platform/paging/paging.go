@@ -1,0 +1,51 @@
+// Package paging lists API objects one page at a time, so that no program holds a whole untrimmed list.
+// Caches use NewInformer, and uncached reads use List or Each.
+package paging
+
+import (
+	"context"
+	"reflect"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+// DefaultSize keeps a page of typical pods at a few MiB.
+const DefaultSize Size = 250
+
+// Each calls visit for each object of a list's kind, until it fails. The reader must not be a cache. The list is not changed.
+func Each[T runtime.Object](
+	ctx context.Context, reader client.Reader, kind client.ObjectList, visit func(T) error, options ...client.ListOption,
+) error {
+	for next := ""; ; {
+		// A decoder would reuse the memory of the previous page, to which visit may still refer.
+		page := reflect.New(reflect.TypeOf(kind).Elem()).Interface().(client.ObjectList)
+		if err := reader.List(ctx, page, append(slices.Clip(options), client.Limit(DefaultSize), client.Continue(next))...); err != nil {
+			return err
+		}
+		if err := meta.EachListItemWithAlloc(page, func(item runtime.Object) error { return visit(item.(T)) }); err != nil {
+			return err
+		}
+		next = page.GetContinue()
+		if next == "" {
+			return nil
+		}
+	}
+}
+
+// List fills a list with the result of trim for each object. The reader must not be a cache.
+func List[T runtime.Object](
+	ctx context.Context, reader client.Reader, into client.ObjectList, trim func(T) T, options ...client.ListOption,
+) error {
+	var items []runtime.Object
+	err := Each(ctx, reader, into, func(item T) error {
+		items = append(items, trim(item))
+		return nil
+	}, options...)
+	if err != nil {
+		return err
+	}
+	return meta.SetList(into, items)
+}
