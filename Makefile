@@ -42,6 +42,12 @@ E2E = $(GO) test -tags e2e -count=1 -parallel 3
 LAB ?= e2e
 LAB_FLAGS = -lab $(LAB) $(if $(SLOWDOWN),-slowdown $(SLOWDOWN)) $(if $(FLOW_CACHE),-flow-cache)
 RIG = $(GO) test -tags rig -count=1 -parallel 3
+NATIVE = $(RIG) -timeout 3h -v ./test/native
+NATIVE_FLAGS = $(if $(PRODUCT),-product $(abspath $(PRODUCT))) $(if $(PROFILES),-profiles $(abspath $(PROFILES)))
+# A run with options does not replace the published table.
+NATIVE_BENCH = -args -all $(NATIVE_FLAGS) $(if $(PRODUCT)$(PROFILES)$(SIZES),,-docs $(abspath docs/reference/benchmarks.md))
+# checkout COMMIT clones a commit of this repository as out/baseline.
+checkout = rm -rf out/baseline && git clone -qn . out/baseline && git -C out/baseline checkout -q $(1)
 # The parts of e2e-all. The part rig needs no cluster. Each of the others runs on a cluster of its
 # own, and selects groups of TestE2E. The part rest has all remaining groups.
 PARTS         := rig network pods routed services kube-proxy rest update kubeadm cilium calico
@@ -151,6 +157,10 @@ test-rig-ci-3: LONG = -all
 test-rig-ci-1 test-rig-ci-2 test-rig-ci-3: test-rig-ci-%:
 	$(RIG) -timeout 40m -run "^($$(awk '$$1 == $* {print $$2}' test/rig/ci.txt | paste -sd'|'))\$$" ./test/rig -args -virtual-time $(LONG)
 
+.PHONY: test-counts
+test-counts: ## Compare the frames, API writes, watch traffic and memory of two simulated clusters, without emulation. PRODUCT works as for e2e.
+	$(NATIVE) -skip ^TestBench -args $(NATIVE_FLAGS)
+
 .PHONY: test-smoke
 test-smoke: ## Follow the README on two real kubelets: install, serve a Service through a power cut, and uninstall.
 	$(E2E) -timeout 30m -v -run TestSmoke ./test/e2e -args $(LAB_FLAGS) -product '$(PRODUCT)'
@@ -236,10 +246,21 @@ bench-takeover: ## Compare takeovers with keepalived's (an hour) and MetalLB's (
 bench-scale: ## Measure directors with up to 10,000 virtual servers, about 50 minutes; resumes an interrupted run. FRESH=1 starts over.
 	@$(GO) run ./hack/bench/scale --docs docs/reference/benchmarks.md $(if $(FRESH),--fresh)
 
+.PHONY: bench-cluster
+bench-cluster: ## Measure all programs among SIZES=30,300,1000 simulated nodes, without emulation, in 15 minutes. PROFILES=DIR saves profiles.
+	@(( $$(cat /proc/sys/net/ipv4/neigh/default/gc_thresh3) >= 16384 )) || \
+	  { echo "All hosts share this machine's neighbor table. Run: sysctl -w net.ipv4.neigh.default.gc_thresh3=16384"; exit 2; }
+	@$(NATIVE) -run TestBenchCluster $(NATIVE_BENCH) $(if $(SIZES),-sizes $(SIZES))
+
 .PHONY: bench-rest
-bench-rest: ## Compare the cost of idle directors with that of an earlier commit (BASELINE), in 12 minutes.
-	@rm -rf out/baseline && git clone -qn . out/baseline && git -C out/baseline checkout -q $(or $(BASELINE),14dc05b5)
-	@$(GO) run ./hack/bench/scale --rest out/baseline,. --docs docs/reference/benchmarks.md
+bench-rest: ## Compare the cost of idle directors and of health checks with that of an earlier commit (BASELINE), without emulation.
+	@$(call checkout,$(or $(BASELINE),14dc05b5))
+	@$(NATIVE) -run TestBenchRest $(NATIVE_BENCH) -baseline $(abspath out/baseline)
+
+.PHONY: bench-rules
+bench-rules: ## Measure what the rules cost a node's other traffic, beside those of an earlier commit (BASELINE), without emulation.
+	@$(call checkout,$(or $(BASELINE),08f17e4d))
+	@$(NATIVE) -run TestBenchRules $(NATIVE_BENCH) -baseline $(abspath out/baseline)
 
 .PHONY: bench-bulk
 bench-bulk: ## Apply and delete 500 VirtualServers at once on a cluster, beside ipvsadm.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -39,7 +40,7 @@ const (
 // apiServer is etcd and kube-apiserver on the loopback interface, and an HTTP endpoint through
 // which the guest stops and starts kube-apiserver.
 type apiServer struct {
-	dir, port string
+	dir, port, etcdPort string
 	// tokens maps the users of network.Kubeconfig to their bearer tokens.
 	tokens  map[string]string
 	control net.Listener
@@ -65,6 +66,9 @@ func newAPIServer(ctx context.Context, dir string) (*apiServer, error) {
 			return nil, err
 		}
 	}
+	if s.etcdPort, err = freePort(ctx); err != nil {
+		return nil, err
+	}
 	if s.control, err = new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0"); err != nil {
 		return nil, err
 	}
@@ -80,6 +84,11 @@ func (s *apiServer) forwards() string {
 		options += fmt.Sprintf(forward, address, s.replicas[i].port)
 	}
 	return options
+}
+
+// nativeForwards maps the addresses that a native rig can reach to loopback ports.
+func (s *apiServer) nativeForwards() map[string]string {
+	return map[string]string{network.APIServer: s.port, network.RigControl: portOf(s.control), network.Etcd: s.etcdPort}
 }
 
 func (s *apiServer) kubeconfig() string { return filepath.Join(s.dir, "kubeconfig") }
@@ -107,6 +116,7 @@ func (s *apiServer) start(ctx context.Context, assets, product, kubeletPort stri
 		CRDInstallOptions:        envtest.CRDInstallOptions{MaxTime: startTimeout},
 		ControlPlaneStartTimeout: startTimeout, ControlPlaneStopTimeout: startTimeout,
 	}
+	s.environment.ControlPlane.Etcd.URL = &url.URL{Scheme: "http", Host: "127.0.0.1:" + s.etcdPort}
 	// A slow disk would delay each write of a Lease.
 	s.environment.ControlPlane.Etcd.Configure().Set("unsafe-no-fsync", "true")
 	if _, err := s.environment.Start(); err != nil {

@@ -1,6 +1,7 @@
 // Package rig runs the operator's real programs without a Kubernetes cluster. A real API server
 // runs on the developer's machine. Directors, agents, real servers, routers and clients are network
 // namespaces in one QEMU guest, whose kernel has IPVS. The guest can reach nothing but the API server.
+// In the native mode, namespaces of this machine take the guest's place.
 //
 // This package is the side outside the guest. Package network builds the hosts inside it, package
 // objects stands in for kubelets, and package rigtest combines them for Go tests.
@@ -38,6 +39,8 @@ type Config struct {
 	Tools []string
 	// Files maps names in the guest to files or directories on this machine.
 	Files map[string]string
+	// Native runs the hosts on this machine's kernel, with IPVS in memory. It ignores the fields from Kernel to Env.
+	Native bool
 	// Kernel selects the guest's kernel. The default is machine.DefaultChoice.
 	Kernel machine.Choice
 	// MemoryMiB is the guest's memory. The default is 2048.
@@ -109,6 +112,10 @@ func Start(ctx context.Context, config Config) (_ *Rig, err error) {
 		return err
 	})
 	group.Go(func() (err error) {
+		if config.Native {
+			r.vm, err = bootNative(starting, tools, config, &r.Guest, r.apiServer.nativeForwards())
+			return err
+		}
 		r.vm, err = boot(starting, tools, config, r.Dir, r.apiServer.forwards()+r.kubelet.forward())
 		return err
 	})
@@ -144,6 +151,8 @@ func (r *Rig) Close() error {
 type Guest struct {
 	// Dir holds the rig's sockets, disks and console log.
 	Dir string
+	// nativePID is the first process of a native rig, or 0.
+	nativePID int
 }
 
 func (g Guest) agent() guest.Agent {
@@ -158,6 +167,9 @@ func (g Guest) runningMarker() string { return filepath.Join(g.Dir, "running") }
 
 // Exec runs a command in the guest's own network namespace and returns its exit code.
 func (g Guest) Exec(ctx context.Context, streams wire.Streams, command ...string) (int, error) {
+	if g.nativePID != 0 {
+		return g.execNative(ctx, streams, command)
+	}
 	return g.agent().Exec(ctx, command, streams)
 }
 

@@ -6,10 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"os/exec"
-	"path"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -18,7 +16,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/lvs-operator/lvs-operator/hack/lab/cache"
 	"github.com/lvs-operator/lvs-operator/hack/lab/guest"
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 	"github.com/lvs-operator/lvs-operator/hack/lab/node"
@@ -43,7 +40,7 @@ func Needs() []machine.Need {
 	return slices.Concat(guest.Packages(), []machine.Need{{File: "depmod", Package: "kmod"}}, rootfs.Needs())
 }
 
-// vm is a running QEMU process.
+// vm is the process that contains the hosts: QEMU, or the first process of a native rig.
 type vm struct {
 	cancel context.CancelFunc
 	exited chan struct{}
@@ -67,7 +64,9 @@ func boot(ctx context.Context, tools *toolchain.Toolchain, config Config, dir, f
 	// restrict=on isolates the guest.
 	netdev := "user,id=uplink,ipv6=off,restrict=on,net=10.99.0.0/24,host=10.99.0.2,dns=10.99.0.3" + forwards
 	args := append(machineConfig.Arguments(), "-netdev", netdev, "-device", "virtio-net-pci,netdev=uplink,romfile=")
-	script := network.BootScript() + "\nln -s " + node.ImagesDir + " " + network.BinDir + "\n"
+	// New namespaces must not inherit the guest's settings.
+	script := network.BootScript() + "\nsysctl -qw net.core.devconf_inherit_init_net=2"
+	script += "\nln -s " + node.ImagesDir + " " + network.BinDir + "\n"
 	if machineConfig.CPUs > 1 && machineConfig.Accelerator != guest.KVM {
 		script += keepIngressHook + "\n"
 	}
@@ -173,50 +172,12 @@ func prepare(ctx context.Context, tools *toolchain.Toolchain, config Config, dir
 	return c, guest.WriteInitrd(c.Initrd, c.Kernel, agent, node.Boot{Hostname: "rig", Env: config.Env}, nil)
 }
 
-// buildPrograms returns Config.Files together with the programs that the Config names.
-func buildPrograms(ctx context.Context, tools *toolchain.Toolchain, config Config) (files map[string]string, err error) {
-	files = map[string]string{}
-	for _, command := range config.Commands {
-		if files[command], err = build(ctx, tools, config.Product, "./cmd/"+command); err != nil {
-			return nil, err
-		}
-	}
-	for _, pkg := range config.Tools {
-		if files[path.Base(pkg)], err = build(ctx, tools, tools.Root, pkg); err != nil {
-			return nil, err
-		}
-	}
-	maps.Copy(files, config.Files)
-	return files, nil
-}
-
-// build builds a package of a checkout. The output path is stable, so Go skips the link step when
-// nothing has changed.
-func build(ctx context.Context, tools *toolchain.Toolchain, checkout, pkg string) (string, error) {
-	file := filepath.Join(tools.Root, "out", "rig", cache.Key(checkout, pkg), path.Base(pkg))
-	// A rig that starts at the same time must not rewrite the file while this one copies it. After
-	// waiting for the lock, it finds the file up to date.
-	release, err := tools.Cache.Lock(ctx, "rig-build")
-	if err != nil {
-		return "", err
-	}
-	defer release()
-	source := *tools
-	source.Root = checkout
-	return file, source.Own(ctx, pkg, file)
-}
-
 // packFiles writes the disk that the guest sees at network.BinDir.
 func packFiles(ctx context.Context, files map[string]string, dir string) (string, error) {
 	tree, disk := filepath.Join(dir, "files"), filepath.Join(dir, "files.ext4")
-	if err := os.Mkdir(tree, 0o755); err != nil {
-		return "", err
-	}
 	defer os.RemoveAll(tree)
-	for name, file := range files {
-		if _, err := machine.Run(ctx, "", "cp", "-RL", "--reflink=auto", file, filepath.Join(tree, name)); err != nil {
-			return "", fmt.Errorf("adding %s to the guest: %w", name, err)
-		}
+	if err := copyFiles(ctx, files, tree); err != nil {
+		return "", err
 	}
 	return disk, rootfs.Disk(ctx, tree, disk)
 }

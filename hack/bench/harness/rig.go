@@ -167,11 +167,23 @@ func describe(hostInfo string, cores int, guestInfo, release string) string {
 	if len(guestModels) > 0 && strings.Contains(guestModels[0], "TCG") {
 		accelerator = "software emulation"
 	}
-	model := "an unknown processor"
-	if models := cpuModels(hostInfo); len(models) > 0 {
-		model = models[0]
+	return fmt.Sprintf("%s, %d cores; %d-CPU guest by %s, kernel %s", cpuModel(hostInfo), cores, len(guestModels), accelerator, release)
+}
+
+// NativeOrigin returns the origin of a result that is measured now on the native rig.
+func NativeOrigin(commit string) (Origin, error) {
+	info, infoErr := os.ReadFile("/proc/cpuinfo")
+	release, releaseErr := os.ReadFile("/proc/sys/kernel/osrelease")
+	number, _, _ := strings.Cut(strings.TrimSpace(string(release)), "-")
+	hardware := fmt.Sprintf("%s, %d cores; no emulation, kernel %s", cpuModel(string(info)), runtime.NumCPU(), number)
+	return Origin{At: time.Now().Format(time.RFC3339), Commit: commit, Machine: hardware}, errors.Join(infoErr, releaseErr)
+}
+
+func cpuModel(cpuinfo string) string {
+	if models := cpuModels(cpuinfo); len(models) > 0 {
+		return models[0]
 	}
-	return fmt.Sprintf("%s, %d cores; %d-CPU guest by %s, kernel %s", model, cores, len(guestModels), accelerator, release)
+	return "an unknown processor"
 }
 
 func cpuModels(cpuinfo string) []string {

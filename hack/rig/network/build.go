@@ -46,8 +46,8 @@ var hostDefaults = []string{
 func BootScript() string {
 	script := []string{
 		"set -e",
-		// New namespaces must not inherit the guest's settings, and the bridges must stay silent.
-		"sysctl -qw net.core.devconf_inherit_init_net=2 net.ipv6.conf.default.disable_ipv6=1 net.ipv6.conf.all.disable_ipv6=1",
+		// The bridges must stay silent.
+		"sysctl -qw net.ipv6.conf.default.disable_ipv6=1 net.ipv6.conf.all.disable_ipv6=1",
 	}
 	for _, bridge := range []string{lanBridge, remoteBridge, backBridge, rackBridge} {
 		script = append(script, "ip link add "+bridge+" arp off up type bridge forward_delay 0 mcast_snooping 0")

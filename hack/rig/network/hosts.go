@@ -30,6 +30,8 @@ const (
 	APIServer = ControlPlane + ":6443"
 	// RigControl is the HTTP endpoint that stops and starts the API server.
 	RigControl = ControlPlane + ":6444"
+	// Etcd is the API server's etcd. Only a native rig can reach it.
+	Etcd = ControlPlane + ":2379"
 	// GuestIP is the management address of the guest itself.
 	GuestIP = "10.99.0.15"
 )

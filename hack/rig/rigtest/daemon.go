@@ -30,6 +30,8 @@ type Daemon struct {
 	// Flags are added to the command line, and Program replaces its first word if it is set.
 	Flags   []string
 	Program string
+	// Env has further variables, as NAME=VALUE.
+	Env []string
 
 	node                    *Node
 	component               string
@@ -60,6 +62,7 @@ func (d *Daemon) Start(t *testing.T) {
 	}
 	// The chart sets these, so that a program notices a silent API server.
 	env := []string{"env", "HTTP2_READ_IDLE_TIMEOUT_SECONDS=5", "HTTP2_PING_TIMEOUT_SECONDS=5"}
+	env = append(env, d.Env...)
 	command := slices.Concat(env, d.command(d.pod), []string{fmt.Sprintf("--metrics-bind-address=:%d", d.metricsPort)}, d.Flags)
 	command[len(env)] = cmp.Or(d.Program, command[len(env)])
 	var err error
@@ -72,6 +75,9 @@ func (d *Daemon) Start(t *testing.T) {
 	probing.Go(func() { d.probe(ctx, pod) })
 	d.cancelProbe = func() { cancel(); probing.Wait() }
 }
+
+// PID returns the ID of the process that was started last.
+func (d *Daemon) PID() int { return d.process.PID }
 
 // probe copies the readiness of the process into its pod. Like the kubelet, it tolerates two
 // failures in a row from a process that was ready.

@@ -73,6 +73,8 @@ type Options struct {
 	File string
 	// VirtualTime is that of rig.Config.
 	VirtualTime bool
+	// Native, if set, selects the native mode. It returns the files that appear in network.BinDir, by name.
+	Native func(context.Context) (map[string]string, error)
 }
 
 // Main runs the tests on a rig and exits.
@@ -97,7 +99,11 @@ func runInGuest(ctx context.Context, options Options) (code int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	files, err := guestFiles(ctx)
+	native, listFiles := options.Native != nil, guestFiles
+	if native {
+		listFiles = options.Native
+	}
+	files, err := listFiles(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -113,27 +119,35 @@ func runInGuest(ctx context.Context, options Options) (code int, err error) {
 	r, err := rig.Start(ctx, rig.Config{
 		Product: *product, Commands: []string{"director", "realserver", "manager"}, Tools: []string{"./hack/lab/responder"},
 		Files: files, Kernel: choice, MemoryMiB: 3072, CoarseTimers: true, VirtualTime: options.VirtualTime || *virtual,
-		Env: rig.EmulationEnv(), Progress: os.Stdout,
+		Env: rig.EmulationEnv(), Progress: os.Stdout, Native: native,
 	})
 	if err != nil {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
-	// On a busy CPU the kernel leaves packets to ksoftirqd. Here it stands for the cables and the
-	// switch, which do not get slower when a host is busy.
-	if _, err := r.Output(ctx, "sh", "-c", `renice -n -20 -p $(grep -ls ^ksoftirqd /proc/[0-9]*/comm | cut -d/ -f3)`); err != nil {
-		return 0, err
-	}
-	// Only the newest kernels of Debian have this scheduler.
-	if _, err := r.Output(ctx, "sh", "-c", "rm -f /lib/modules/*/kernel/net/netfilter/ipvs/ip_vs_"+MissingScheduler+".ko"); err != nil {
-		return 0, err
+	if !native {
+		if err := tuneGuest(ctx, r); err != nil {
+			return 0, err
+		}
 	}
 	fmt.Fprintf(os.Stdout, "the rig started in %s\n", time.Since(began).Round(100*time.Millisecond))
 	// go test passes a log file that exists only outside the guest.
 	args := slices.DeleteFunc(slices.Clone(os.Args[1:]), func(arg string) bool { return strings.HasPrefix(arg, "-test.testlogfile") })
 	code, err = r.Exec(ctx, wire.Streams{Stdout: os.Stdout, Stderr: os.Stderr}, append([]string{network.BinDir + "/test", "-in-guest"}, args...)...)
-	if err != nil {
+	if err != nil && !native {
 		err = fmt.Errorf("%w\n%s", err, r.Console())
 	}
 	return code, err
+}
+
+// tuneGuest changes the guest's kernel. It must never run on a native rig, whose kernel is this machine's.
+func tuneGuest(ctx context.Context, r *rig.Rig) error {
+	// On a busy CPU the kernel leaves packets to ksoftirqd. Here it stands for the cables and the
+	// switch, which do not get slower when a host is busy.
+	if _, err := r.Output(ctx, "sh", "-c", `renice -n -20 -p $(grep -ls ^ksoftirqd /proc/[0-9]*/comm | cut -d/ -f3)`); err != nil {
+		return err
+	}
+	// Only the newest kernels of Debian have this scheduler.
+	_, err := r.Output(ctx, "sh", "-c", "rm -f /lib/modules/*/kernel/net/netfilter/ipvs/ip_vs_"+MissingScheduler+".ko")
+	return err
 }

@@ -3,6 +3,7 @@ package rigtest
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/lvs-operator/lvs-operator/hack/rig/memipvs"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 	"github.com/lvs-operator/lvs-operator/hack/rig/objects"
 )
@@ -49,6 +51,7 @@ func (r *Rig) AddNode(t *testing.T, host network.Host, labels map[string]string)
 	n.Director = &Daemon{node: n, component: "director", metricsPort: 7957, healthPort: 7958, command: func(pod *corev1.Pod) []string {
 		return network.DirectorCommand(n.Name, "--pod-uid", string(pod.UID))
 	}}
+	n.Director.Env = []string{memipvs.JournalEnv + "=" + filepath.Join(network.StateDir(n.Name), "ipvs")}
 	n.Agent = &Daemon{node: n, component: "realserver", metricsPort: 7960, healthPort: 7961, command: func(*corev1.Pod) []string {
 		if n.FlowCache {
 			return network.AgentCommand(n.Name, "--flow-cache")

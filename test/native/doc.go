@@ -1,0 +1,3 @@
+// Package native measures the operator's processes on the native rig. Its tests compare counts, and those named
+// TestBench write the tables of docs/reference/benchmarks.md. They need the build tag rig.
+package native
