@@ -71,6 +71,7 @@ type Controller struct {
 	vips       vipSyncer
 	watches    deferredWatches
 	vipsInUse  vipSet
+	cluster    clusterCache
 }
 
 // Reconcile configures the pods and the node, and then publishes their state. A failure of one of
@@ -79,7 +80,11 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 	if err := c.watches.startNeeded(ctx, c.Client); err != nil {
 		return reconcile.Result{}, err
 	}
-	in, err := c.read(ctx, c.Client)
+	cluster, err := c.cluster.get(ctx, c.Client, c.Now())
+	if err != nil {
+		return reconcile.Result{}, err
+	}
+	in, err := c.read(ctx, c.Client, cluster)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
@@ -112,8 +117,8 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 	return reconcile.Result{RequeueAfter: soonest(resyncInterval, vipsWait, forwardWait, c.startupEnd.Sub(c.Now()))}, nil
 }
 
-func (c *Controller) read(ctx context.Context, reader client.Reader) (*inputs, error) {
-	in := &inputs{node: c.Node, addresses: c.Addresses(), extraReserved: c.Reserved, controlPlane: c.ControlPlane}
+func (c *Controller) read(ctx context.Context, reader client.Reader, cluster clusterInputs) (*inputs, error) {
+	in := &inputs{clusterInputs: cluster, node: c.Node, addresses: c.Addresses(), extraReserved: c.Reserved, controlPlane: c.ControlPlane}
 	return in, in.read(ctx, reader)
 }
 
@@ -121,7 +126,12 @@ func (c *Controller) read(ctx context.Context, reader client.Reader) (*inputs, e
 type liveReader func(context.Context) (*inputs, error)
 
 func (c *Controller) readLive(ctx context.Context) (*inputs, error) {
-	return c.read(ctx, cachelessReader{c.Live, c.Node})
+	reader := cachelessReader{c.Live, c.Node}
+	cluster, err := readCluster(ctx, reader)
+	if err != nil {
+		return nil, err
+	}
+	return c.read(ctx, reader, cluster)
 }
 
 // observedPods is the result of Agent.Reports, indexed by pod.

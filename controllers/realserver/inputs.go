@@ -9,8 +9,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -22,6 +22,8 @@ import (
 // inputs is the cluster state for one reconcile. Its objects are shared with the cache and must
 // not be modified.
 type inputs struct {
+	clusterInputs
+
 	node      string
 	addresses []netip.Prefix
 	// extraReserved is Controller.Reserved.
@@ -29,26 +31,16 @@ type inputs struct {
 	controlPlane  admission.ControlPlane
 
 	// pods and planPods are the node's pods in two forms, with the same indexes.
-	pods      []corev1.Pod
-	planPods  []plan.Pod
-	servers   []v1alpha1.VirtualServer
-	directors []v1alpha1.Director
-	// cluster holds the state that does not depend on the node's pods.
-	cluster *snapshot.Cluster
-	// claims is nil unless a VirtualServer was generated for a Service.
-	claims map[netip.Addr]*v1alpha1.AddressClaimSpec
+	pods     []corev1.Pod
+	planPods []plan.Pod
 	// endpoints are the node's pods, and remote the ready pods of other nodes, by Service.
 	endpoints, remote map[types.NamespacedName][]plan.Endpoint
-	// capabilities are those that the agent has enabled.
-	capabilities []v1alpha1.Capability
 	// snapshots is the result of buildSnapshots.
 	snapshots []plan.Snapshot
-	// poolsRemoved means that no pool is left, as at the end of an uninstallation.
-	poolsRemoved bool
 }
 
-// read fills in the API objects. The reader must list no pods of other nodes.
-func (in *inputs) read(ctx context.Context, reader client.Reader) (err error) {
+// read fills in the node's pods and what depends on them. The reader must list no pods of other nodes.
+func (in *inputs) read(ctx context.Context, reader client.Reader) error {
 	var pods corev1.PodList
 	if err := list(ctx, reader, &pods); err != nil {
 		return fmt.Errorf("listing the node's pods: %w", err)
@@ -56,26 +48,7 @@ func (in *inputs) read(ctx context.Context, reader client.Reader) (err error) {
 	for i := range pods.Items {
 		in.planPods = append(in.planPods, snapshot.PlanPod(&pods.Items[i]))
 	}
-	var servers v1alpha1.VirtualServerList
-	if err := list(ctx, reader, &servers); err != nil {
-		return fmt.Errorf("listing VirtualServers: %w", err)
-	}
-	if in.cluster, err = snapshot.Read(ctx, reader, 0); err != nil {
-		return err
-	}
-	var directors v1alpha1.DirectorList
-	if err := list(ctx, reader, &directors); err != nil {
-		return fmt.Errorf("listing Directors: %w", err)
-	}
 	in.pods = pods.Items
-	in.servers = servers.Items
-	in.directors = directors.Items
-	// Forwarding a range is harmless if a director sends only its first port.
-	in.capabilities = append(sharedCapabilities(in.directors), v1alpha1.CapabilityPortRanges, v1alpha1.CapabilityDeliveryProbe)
-	in.dropRemovedPools(ctx)
-	if err := in.readClaims(ctx, reader); err != nil {
-		return err
-	}
 	if err := in.readEndpoints(ctx, reader); err != nil {
 		return err
 	}
@@ -87,59 +60,6 @@ func list(ctx context.Context, reader client.Reader, into client.ObjectList, opt
 	return reader.List(ctx, into, append(options, client.UnsafeDisableDeepCopy)...)
 }
 
-// dropRemovedPools drops the pools that are marked for removal and have no live director left. In
-// a pool with live directors, the mark may be left over from an earlier installation.
-func (in *inputs) dropRemovedPools(ctx context.Context) {
-	// A second list could miss a pool that was just deleted. It would then stay in in.cluster, and
-	// its VIPs would return to the pods.
-	for _, pool := range in.cluster.Pools() {
-		live := slices.ContainsFunc(in.directors, func(d v1alpha1.Director) bool {
-			return d.Spec.DirectorPoolName == pool.Name && !dead(&d)
-		})
-		if pool.Annotations[v1alpha1.AnnotationRemoval] != "" && !live {
-			in.cluster.Delete(ctx, pool)
-		}
-	}
-	in.poolsRemoved = len(in.cluster.Pools()) == 0
-}
-
-// dead reports whether the active director of the pool has declared this director dead.
-func dead(director *v1alpha1.Director) bool {
-	return meta.IsStatusConditionFalse(director.Status.Conditions, v1alpha1.ConditionAlive)
-}
-
-// sharedCapabilities returns the capabilities of this agent that every live director has too. A
-// director without an address has not written its status yet, and forwards nothing.
-func sharedCapabilities(directors []v1alpha1.Director) []v1alpha1.Capability {
-	return slices.DeleteFunc([]v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT}, func(capability v1alpha1.Capability) bool {
-		return slices.ContainsFunc(directors, func(d v1alpha1.Director) bool {
-			return !dead(&d) && d.Status.Address+d.Status.IPv6Address != "" && !slices.Contains(d.Status.Capabilities, capability)
-		})
-	})
-}
-
-// generatedForService reports whether vs belongs to a Service of type LoadBalancer.
-func generatedForService(vs v1alpha1.VirtualServer) bool {
-	return vs.Labels[v1alpha1.LabelService] != ""
-}
-
-func (in *inputs) readClaims(ctx context.Context, reader client.Reader) error {
-	if !slices.ContainsFunc(in.servers, generatedForService) {
-		return nil
-	}
-	var claims v1alpha1.AddressClaimList
-	if err := list(ctx, reader, &claims); err != nil {
-		return fmt.Errorf("listing AddressClaims: %w", err)
-	}
-	in.claims = make(map[netip.Addr]*v1alpha1.AddressClaimSpec, len(claims.Items))
-	for i := range claims.Items {
-		if addr, err := netip.ParseAddr(string(claims.Items[i].Spec.Address)); err == nil {
-			in.claims[addr] = &claims.Items[i].Spec
-		}
-	}
-	return nil
-}
-
 func (in *inputs) readEndpoints(ctx context.Context, reader client.Reader) error {
 	local := map[types.UID]bool{}
 	for _, pod := range in.planPods {
@@ -147,23 +67,34 @@ func (in *inputs) readEndpoints(ctx context.Context, reader client.Reader) error
 	}
 	in.endpoints = map[types.NamespacedName][]plan.Endpoint{}
 	in.remote = map[types.NamespacedName][]plan.Endpoint{}
-	for service := range in.services() {
+	services, namespaces := in.services(), sets.New[string]()
+	for service := range services {
+		namespaces.Insert(service.Namespace)
+	}
+	for namespace := range namespaces {
 		var sliceList discoveryv1.EndpointSliceList
-		if err := list(ctx, reader, &sliceList, client.InNamespace(service.Namespace),
-			client.MatchingLabels{discoveryv1.LabelServiceName: service.Name}); err != nil {
-			return fmt.Errorf("listing the EndpointSlices of Service %s: %w", service, err)
+		if err := list(ctx, reader, &sliceList, client.InNamespace(namespace)); err != nil {
+			return fmt.Errorf("listing the EndpointSlices of namespace %s: %w", namespace, err)
 		}
 		for i := range sliceList.Items {
-			for _, endpoint := range snapshot.PlanEndpoints(&sliceList.Items[i]) {
-				if local[endpoint.Pod] {
-					in.endpoints[service] = append(in.endpoints[service], endpoint)
-				} else if endpoint.Ready && endpoint.Pod != "" {
-					in.remote[service] = append(in.remote[service], endpoint)
-				}
+			slice := &sliceList.Items[i]
+			service := types.NamespacedName{Namespace: namespace, Name: slice.Labels[discoveryv1.LabelServiceName]}
+			if _, used := services[service]; used && len(slice.Endpoints) > 0 {
+				in.addEndpoints(service, slice, local)
 			}
 		}
 	}
 	return nil
+}
+
+func (in *inputs) addEndpoints(service types.NamespacedName, slice *discoveryv1.EndpointSlice, local map[types.UID]bool) {
+	for _, endpoint := range snapshot.PlanEndpoints(slice) {
+		if local[endpoint.Pod] {
+			in.endpoints[service] = append(in.endpoints[service], endpoint)
+		} else if endpoint.Ready && endpoint.Pod != "" {
+			in.remote[service] = append(in.remote[service], endpoint)
+		}
+	}
 }
 
 // services returns the Services that VirtualServers refer to, in namespaces with pods on the node.
@@ -195,14 +126,9 @@ func (in *inputs) buildSnapshots() (snapshots []plan.Snapshot) {
 		site.Reserved[prefix.Addr()] = "an address of node " + in.node
 	}
 	var reserved map[netip.Addr]string
-	local := in.localNamespaces()
 	index := indexPods(in.planPods)
 	covered := map[types.NamespacedName]bool{}
-	for i := range in.servers {
-		vs := &in.servers[i]
-		if !local[vs.Namespace] && vs.Spec.NodeSelector == nil || !needsAgents(vs) {
-			continue
-		}
+	for _, vs := range in.relevantServers(index) {
 		keys := plan.Keys(vs)
 		if covered[client.ObjectKeyFromObject(vs)] || len(keys) == 0 {
 			continue
@@ -228,6 +154,25 @@ func (in *inputs) buildSnapshots() (snapshots []plan.Snapshot) {
 		snapshots = append(snapshots, s)
 	}
 	return snapshots
+}
+
+// relevantServers returns the VirtualServers that can select the node or one of its pods. It adds the first of each
+// pool in the pods' namespaces, because a pod that is no longer selected still replies through that pool's networks.
+func (in *inputs) relevantServers(index podIndex) (relevant []*v1alpha1.VirtualServer) {
+	local, pools := in.localNamespaces(), sets.New[string]()
+	for i := range in.servers {
+		vs := &in.servers[i]
+		selectsNodes := vs.Spec.NodeSelector != nil
+		besidePods := local[vs.Namespace] && needsAgents(vs)
+		if !selectsNodes && !besidePods {
+			continue
+		}
+		if selectsNodes || !pools.Has(vs.Spec.DirectorPoolName) || len(index.candidates(in.servers[i:i+1], in.endpoints)) > 0 {
+			relevant = append(relevant, vs)
+			pools.Insert(vs.Spec.DirectorPoolName)
+		}
+	}
+	return relevant
 }
 
 // directorNetworks returns the sorted networks of the directors that may send to this node.

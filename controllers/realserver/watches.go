@@ -44,17 +44,8 @@ type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 	request := reconcile.Request{NamespacedName: types.NamespacedName{Name: c.Node}}
 	enqueue := func(q queue) { q.AddAfter(request, batchDelay) }
-	all := handler.Funcs{
-		CreateFunc: func(_ context.Context, e event.CreateEvent, q queue) {
-			q.AddAfter(request, c.vipsInUse.delayFor(e.Object))
-		},
-		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q queue) {
-			q.AddAfter(request, min(c.vipsInUse.delayFor(e.ObjectOld), c.vipsInUse.delayFor(e.ObjectNew)))
-		},
-		DeleteFunc: func(_ context.Context, e event.DeleteEvent, q queue) {
-			q.AddAfter(request, c.vipsInUse.delayFor(e.Object))
-		},
-	}
+	all := c.eventHandler(request)
+	c.cluster.watched = true
 	running, err := builder.ControllerManagedBy(mgr).
 		Named("realserver").
 		WithOptions(controller.Options{
@@ -67,10 +58,12 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 			predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))).
 		Watches(&corev1.Namespace{}, all, builder.WithPredicates(predicate.LabelChangedPredicate{})).
 		Watches(&corev1.Node{}, all, builder.WithPredicates(changed(func(node *corev1.Node) any { return versionless(node.DeepCopy()) }))).
-		Watches(&v1alpha1.Director{}, all, builder.WithPredicates(changed(func(d *v1alpha1.Director) any {
-			return []any{d.Status.Address, d.Status.IPv6Address, d.Status.Addresses, d.Status.SecondaryInterfaces, d.Status.Capabilities, dead(d)}
+		Watches(&v1alpha1.Director{}, all, builder.WithPredicates(changed(func(d *v1alpha1.Director) any { return versionless(d.DeepCopy()) }))).
+		// Every change of the status is verified, but only its addresses are an input.
+		Watches(&v1alpha1.RealServerNode{}, handler.Funcs{UpdateFunc: func(_ context.Context, _ event.UpdateEvent, q queue) { enqueue(q) }}).
+		Watches(&v1alpha1.RealServerNode{}, all, builder.WithPredicates(changed(func(node *v1alpha1.RealServerNode) any {
+			return []any{node.Status.Addresses, node.Status.UnnumberedNetworks}
 		}))).
-		Watches(&v1alpha1.RealServerNode{}, all).
 		WatchesRawSource(signalSource(c.Changed, enqueue)).
 		Build(c)
 	if err != nil {
@@ -90,6 +83,20 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 	return nil
 }
 
+func (c *Controller) eventHandler(request reconcile.Request) handler.Funcs {
+	enqueue := func(q queue, versions ...client.Object) {
+		for _, object := range versions {
+			c.cluster.changed(object)
+			q.AddAfter(request, c.vipsInUse.delayFor(object)) // The queue keeps the shorter delay.
+		}
+	}
+	return handler.Funcs{
+		CreateFunc: func(_ context.Context, e event.CreateEvent, q queue) { enqueue(q, e.Object) },
+		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q queue) { enqueue(q, e.ObjectOld, e.ObjectNew) },
+		DeleteFunc: func(_ context.Context, e event.DeleteEvent, q queue) { enqueue(q, e.Object) },
+	}
+}
+
 // vipSet holds the VIPs of all VirtualServers that the node's plans depend on. It is safe for
 // concurrent use.
 type vipSet struct {
@@ -106,7 +113,7 @@ func (v *vipSet) update(snapshots []plan.Snapshot) {
 	v.keys.Store(&keys)
 }
 
-// delayFor returns how long the reconcile for a changed object may wait. Each reconcile reads all
+// delayFor returns how long the reconcile for a changed object may wait. That reconcile reads all
 // VirtualServers, so hundreds of new ones for external hosts would keep every agent busy.
 func (v *vipSet) delayFor(object client.Object) time.Duration {
 	vs, ok := object.(*v1alpha1.VirtualServer)
