@@ -36,7 +36,7 @@ func (view *serviceView) readBalancing(ctx context.Context, c *Controller) error
 		if err := c.Client.List(ctx, &directors, client.UnsafeDisableDeepCopy); err != nil {
 			return fmt.Errorf("reading the directors' kernel modules: %w", err)
 		}
-		facts = endpointFacts(view.service, endpoints.Items, c.Nodes.Reserved())
+		facts = endpointFacts(view.service, endpoints.Items, c.Nodes)
 		facts.Unguarded = view.unguardedPools
 		facts.MissingModules = missingModules(directors.Items)
 	}
@@ -45,7 +45,7 @@ func (view *serviceView) readBalancing(ctx context.Context, c *Controller) error
 }
 
 // endpointFacts finds the endpoints at which a health check could reach more than the Service's pods.
-func endpointFacts(service *corev1.Service, all []discoveryv1.EndpointSlice, nodes map[netip.Addr]string) (facts balancing.Facts) {
+func endpointFacts(service *corev1.Service, all []discoveryv1.EndpointSlice, nodes *snapshot.NodeStore) (facts balancing.Facts) {
 	var nonPods, onNodes []netip.Addr
 	for i := range all {
 		nonPods = append(nonPods, nonPodEndpoints(&all[i])...)
@@ -63,13 +63,13 @@ func endpointFacts(service *corev1.Service, all []discoveryv1.EndpointSlice, nod
 
 // nodeEndpoints returns the endpoints that have a node's address. The manager may not read pods, so it
 // recognizes hostNetwork in this way.
-func nodeEndpoints(slice *discoveryv1.EndpointSlice, nodes map[netip.Addr]string) (addrs []netip.Addr) {
+func nodeEndpoints(slice *discoveryv1.EndpointSlice, nodes *snapshot.NodeStore) (addrs []netip.Addr) {
 	if slice == nil {
 		return nil
 	}
 	for _, endpoint := range slice.Endpoints {
 		for _, text := range endpoint.Addresses {
-			addrs = append(addrs, slices.DeleteFunc(parseList(text), func(addr netip.Addr) bool { return nodes[addr] == "" })...)
+			addrs = append(addrs, slices.DeleteFunc(parseList(text), func(addr netip.Addr) bool { return !nodes.HasAddress(addr) })...)
 		}
 	}
 	return addrs
@@ -78,8 +78,7 @@ func nodeEndpoints(slice *discoveryv1.EndpointSlice, nodes map[netip.Addr]string
 // nodeEndpointsChanged returns a handler for the changes of an EndpointSlice that affect nodeEndpoints.
 func nodeEndpointsChanged(nodes *snapshot.NodeStore) func(before, after *discoveryv1.EndpointSlice) []types.NamespacedName {
 	return func(before, after *discoveryv1.EndpointSlice) []types.NamespacedName {
-		reserved := nodes.Reserved()
-		return servicesOf(before, after, nodeEndpoints(before, reserved), nodeEndpoints(after, reserved))
+		return servicesOf(before, after, nodeEndpoints(before, nodes), nodeEndpoints(after, nodes))
 	}
 }
 

@@ -117,13 +117,13 @@ func (c *Controller) ciliumChanged(ctx context.Context, object client.Object) []
 
 // nodeChanged handles Nodes, Directors and RealServerNodes, which all report the addresses of a node.
 func (c *Controller) nodeChanged(before, after client.Object) []types.NamespacedName {
-	reserved, networks := c.Nodes.Reserved(), c.Nodes.AllNetworks()
+	var changed bool
 	if after != nil {
-		c.Nodes.Set(after)
+		changed = c.Nodes.Set(after)
 	} else {
-		c.Nodes.Delete(before)
+		changed = c.Nodes.Delete(before)
 	}
-	if !maps.Equal(reserved, c.Nodes.Reserved()) || !slices.Equal(networks, c.Nodes.AllNetworks()) {
+	if changed {
 		c.planner.invalidate()
 	}
 	return nil

@@ -97,22 +97,26 @@ func (c *Cluster) addForNodeChange(ctx context.Context, keys Keys, node string, 
 	for _, director := range change.directors {
 		c.Servers.addForSourceRanges(keys, director.pool)
 	}
-	if change.allWorkloads || len(change.directors) > 0 {
+	if len(change.directors) > 0 {
 		// Any pod may run in a director's host network.
 		c.Servers.addForWorkloads(keys, func(pool string) bool {
-			return change.allWorkloads || slices.ContainsFunc(change.directors, func(d directorInfo) bool { return d.pool == pool })
+			return slices.ContainsFunc(change.directors, func(d directorInfo) bool { return d.pool == pool })
 		})
 	}
 	c.Servers.addForServers(keys, change.forwarded)
 	prepared := slices.ContainsFunc(change.pods, func(uid types.UID) bool { return plan.IsNodeServer(string(uid)) })
-	if prepared || change.server || change.state || change.allWorkloads || len(change.directors) > 0 {
+	if prepared || change.server || change.state || len(change.rerouted) > 0 || len(change.directors) > 0 {
 		c.Servers.addForNodeSelectors(keys)
 	}
-	if change.state {
-		c.addForPodsOn(ctx, keys, node, client.MatchingFields{podNodeIndex: node})
+	everyPod := func(types.UID) bool { return true }
+	for _, name := range change.rerouted {
+		c.addForPodsOn(ctx, keys, name, everyPod)
 	}
-	for _, uid := range change.pods {
-		c.addForPodsOn(ctx, keys, node, client.MatchingFields{podUIDIndex: string(uid)})
+	if change.state {
+		c.addForPodsOn(ctx, keys, node, everyPod)
+	}
+	if len(change.pods) > 0 {
+		c.addForPodsOn(ctx, keys, node, sets.New(change.pods...).Has)
 	}
 }
 
@@ -128,12 +132,12 @@ func (c *Cluster) addForAddresses(keys Keys, addrs []netip.Addr) {
 	}
 }
 
-// addForPodsOn calls addForPod for the pods of a node that match the fields.
-func (c *Cluster) addForPodsOn(ctx context.Context, keys Keys, node string, fields client.MatchingFields) {
+// addForPodsOn calls addForPod for the pods of a node whose UIDs match.
+func (c *Cluster) addForPodsOn(ctx context.Context, keys Keys, node string, match func(types.UID) bool) {
 	var pods corev1.PodList
-	c.Workloads.listIfSynced(ctx, Pods, &pods, fields)
+	c.Workloads.listIfSynced(ctx, Pods, &pods, client.MatchingFields{podNodeIndex: node})
 	for i := range pods.Items {
-		if pods.Items[i].Spec.NodeName == node {
+		if match(pods.Items[i].UID) {
 			c.addForPod(ctx, keys, &pods.Items[i])
 		}
 	}
@@ -200,12 +204,10 @@ func (c *Cluster) preparationsChanged(ctx context.Context, before, after *v1alph
 	}
 	keys, node := Keys{}, cmp.Or(after, before).Name
 	old, current := preparations(before), preparations(after)
-	for uid := range sets.KeySet(old).Union(sets.KeySet(current)) {
+	c.addForPodsOn(ctx, keys, node, func(uid types.UID) bool {
 		a, inOld := old[uid]
 		b, inCurrent := current[uid]
-		if inOld != inCurrent || !reflect.DeepEqual(a, b) {
-			c.addForPodsOn(ctx, keys, node, client.MatchingFields{podUIDIndex: string(uid)})
-		}
-	}
+		return inOld != inCurrent || !reflect.DeepEqual(a, b)
+	})
 	return keys
 }

@@ -115,10 +115,11 @@ func (c *Cluster) Snapshot(ctx context.Context, site Site, pool string, key nets
 		return s, 0, nil
 	}
 	missing, err = c.Workloads.addTo(ctx, &s)
+	c.Nodes.addAgentsTo(&s)
 	return s, missing, err
 }
 
-// WithoutWorkloads is Snapshot without pods, endpoints, AddressClaims and prepared pods.
+// WithoutWorkloads is Snapshot without pods, their nodes, endpoints, AddressClaims and prepared pods.
 func (c *Cluster) WithoutWorkloads(site Site, pool string, key netstate.Key) plan.Snapshot {
 	s := plan.Snapshot{Key: key, VirtualServers: c.Servers.component(pool, key), Pool: c.Pool(pool), NamespaceLabels: c.namespaceLabels.all()}
 	s.LocalNode = site.localNode(key.Addr)

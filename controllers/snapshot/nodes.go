@@ -25,15 +25,16 @@ type NodeStore struct {
 	agents    map[string]agentInfo
 	// owners counts the nodes that have each address.
 	owners map[netip.Addr]int
+	// byDelivery has the nodes that may have each delivery address.
+	byDelivery map[netip.Addr][]string
 
 	// All plans share the following values. Each is computed on first use and never modified. A
 	// change that outdates one resets it to nil.
-	states    map[string]string
-	planNodes map[string]plan.Node
-	servers   map[string]plan.Pod
-	byPool    map[string]poolDirectors
-	networks  []netip.Prefix
-	reserved  map[netip.Addr]string
+	states   map[string]string
+	servers  map[string]plan.Pod
+	byPool   map[string]poolDirectors
+	networks []netip.Prefix
+	reserved map[netip.Addr]string
 	// reservedFor is the site that reserved was computed for.
 	reservedFor Site
 }
@@ -55,8 +56,10 @@ type nodeChange struct {
 	directors []directorInfo
 	// marksPool is a pool that started or stopped using firewall marks.
 	marksPool string
-	// allWorkloads is set if the way in which the node forwards to any pod may have changed.
-	allWorkloads bool
+	// rerouted are the nodes for which the way to any of their pods may have changed.
+	rerouted []string
+	// networks is set if the node's networks changed.
+	networks bool
 	// forwarded and pods are the entries that the node's agent added or removed.
 	forwarded []types.NamespacedName
 	pods      []types.UID
@@ -66,19 +69,21 @@ type nodeChange struct {
 	server bool
 }
 
+func (c nodeChange) readdressed() bool { return len(c.reserved) > 0 || c.networks }
+
 // NewNodeStore returns an empty NodeStore.
 func NewNodeStore() *NodeStore {
 	return &NodeStore{
 		nodes: map[string]nodeInfo{}, directors: map[string]directorInfo{}, agents: map[string]agentInfo{},
-		owners: map[netip.Addr]int{},
+		owners: map[netip.Addr]int{}, byDelivery: map[netip.Addr][]string{},
 	}
 }
 
-// Set stores a Node, a Director or a RealServerNode.
-func (n *NodeStore) Set(object client.Object) { n.update(object, true) }
+// Set stores a Node, a Director or a RealServerNode. It reports whether the node's addresses or networks changed.
+func (n *NodeStore) Set(object client.Object) bool { return n.update(object, true).readdressed() }
 
-// Delete removes a Node, a Director or a RealServerNode.
-func (n *NodeStore) Delete(object client.Object) { n.update(object, false) }
+// Delete removes a Node, a Director or a RealServerNode. Its result is like that of Set.
+func (n *NodeStore) Delete(object client.Object) bool { return n.update(object, false).readdressed() }
 
 // Reserved returns the addresses of all nodes, which cannot be VIPs, each with a description.
 func (n *NodeStore) Reserved() map[netip.Addr]string {
@@ -116,7 +121,7 @@ func (n *NodeStore) AllNetworks() []netip.Prefix {
 	return n.networks
 }
 
-// addTo fills in the fields of a snapshot that describe nodes.
+// addTo fills in the fields of a snapshot that describe nodes, except Nodes.
 func (n *NodeStore) addTo(s *plan.Snapshot, site *Site, pool string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -129,7 +134,6 @@ func (n *NodeStore) addTo(s *plan.Snapshot, site *Site, pool string) {
 	s.Reserved = n.reservedAt(site)
 	s.ControlPlane = n.controlPlane(s, site)
 	s.NodeObjects.States = n.nodeStates()
-	s.Nodes = n.agentNodes()
 	if slices.ContainsFunc(s.VirtualServers, func(vs v1alpha1.VirtualServer) bool { return vs.Spec.NodeSelector != nil }) {
 		s.NodeObjects.Servers = n.nodeServers()
 	}
@@ -139,6 +143,7 @@ func (n *NodeStore) update(object client.Object, exists bool) nodeChange {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	oldAddrs := n.addressesOf(object.GetName())
+	oldNetworks, oldRivals := n.networksOf(object.GetName()), n.withRivals(object.GetName())
 	var change nodeChange
 	switch object := object.(type) {
 	case *corev1.Node:
@@ -147,6 +152,13 @@ func (n *NodeStore) update(object client.Object, exists bool) nodeChange {
 		change = n.updateAgent(object, exists)
 	case *v1alpha1.Director:
 		change = n.updateDirector(object, exists)
+	}
+	if len(change.rerouted) > 0 {
+		change.rerouted = sets.List(oldRivals.Union(n.withRivals(object.GetName())))
+	}
+	if !slices.Equal(oldNetworks, n.networksOf(object.GetName())) {
+		n.networks = nil
+		change.networks = true
 	}
 	if addrs := n.addressesOf(object.GetName()); !slices.Equal(oldAddrs, addrs) {
 		n.reserved = nil
@@ -176,7 +188,7 @@ func (n *NodeStore) updateNode(node *corev1.Node, exists bool) nodeChange {
 	setOrDelete(n.nodes, node.Name, info, exists)
 	var change nodeChange
 	if !slices.Equal(old.internal, info.internal) {
-		n.planNodes, change.allWorkloads = nil, true
+		change.rerouted = []string{node.Name}
 	}
 	if !reflect.DeepEqual(old.server, info.server) {
 		n.servers = nil
@@ -189,27 +201,18 @@ func (n *NodeStore) updateNode(node *corev1.Node, exists bool) nodeChange {
 }
 
 func (n *NodeStore) updateAgent(node *v1alpha1.RealServerNode, exists bool) nodeChange {
-	old, existed := n.agents[node.Name]
+	old := n.agents[node.Name]
 	var info agentInfo
 	if exists {
 		info = parseAgent(node)
 	}
 	setOrDelete(n.agents, node.Name, info, exists)
-	if !slices.Equal(old.host.networks, info.host.networks) {
-		n.networks = nil
-	}
-	change := nodeChange{
-		// The node's addresses affect all workloads, because plans may identify nodes by address.
-		allWorkloads: !slices.Equal(old.host.addrs, info.host.addrs) || old.problem != info.problem || old.serviceDNAT != info.serviceDNAT ||
-			old.portRanges != info.portRanges || old.deliveryProbe != info.deliveryProbe,
-		forwarded: symmetricDifference(old.forwarded, info.forwarded),
-		pods:      symmetricDifference(old.pods, info.pods),
-	}
-	if change.allWorkloads {
+	change := nodeChange{forwarded: symmetricDifference(old.forwarded, info.forwarded), pods: symmetricDifference(old.pods, info.pods)}
+	sameCapabilities := old.serviceDNAT == info.serviceDNAT && old.portRanges == info.portRanges && old.deliveryProbe == info.deliveryProbe
+	if !slices.Equal(old.host.addrs, info.host.addrs) || old.problem != info.problem || !sameCapabilities {
+		n.reindexDeliveries(node.Name, old.host.addrs, info.host.addrs)
 		n.servers = nil
-	}
-	if existed != exists || change.allWorkloads || len(change.forwarded)+len(change.pods) > 0 {
-		n.planNodes = nil
+		change.rerouted = []string{node.Name}
 	}
 	return change
 }
@@ -223,9 +226,6 @@ func (n *NodeStore) updateDirector(director *v1alpha1.Director, exists bool) nod
 		info = parseDirector(director)
 	}
 	setOrDelete(n.directors, director.Name, info, exists)
-	if !slices.Equal(old.host.networks, info.host.networks) {
-		n.networks = nil
-	}
 	if existed == exists && old.pool == info.pool && old.notReady == info.notReady && slices.Equal(old.addrs, info.addrs) &&
 		slices.Equal(old.subnets, info.subnets) && slices.Equal(old.secondary, info.secondary) && old.needsMarks == info.needsMarks &&
 		old.needsVIP == info.needsVIP {
@@ -274,10 +274,14 @@ func (n *NodeStore) reservedAt(site *Site) map[netip.Addr]string {
 	return n.reserved
 }
 
+func (n *NodeStore) networksOf(name string) []netip.Prefix {
+	return slices.Concat(n.agents[name].host.networks, n.directors[name].host.networks)
+}
+
 func (n *NodeStore) networksByNode() map[string][]netip.Prefix {
 	all := make(map[string][]netip.Prefix, len(n.agents))
 	for name := range sets.KeySet(n.agents).Union(sets.KeySet(n.directors)) {
-		if networks := slices.Concat(n.agents[name].host.networks, n.directors[name].host.networks); len(networks) > 0 {
+		if networks := n.networksOf(name); len(networks) > 0 {
 			all[name] = networks
 		}
 	}
@@ -337,20 +341,6 @@ func (n *NodeStore) nodeServers() map[string]plan.Pod {
 		}
 	}
 	return n.servers
-}
-
-func (n *NodeStore) agentNodes() map[string]plan.Node {
-	if n.planNodes == nil {
-		n.planNodes = make(map[string]plan.Node, len(n.agents))
-		for name, agent := range n.agents {
-			n.planNodes[name] = plan.Node{
-				Addresses: agent.host.addrs, Internal: n.nodes[name].internal,
-				Forwards: agent.forwarded, Pods: agent.pods, Problem: agent.problem, ServiceDNAT: agent.serviceDNAT, PortRanges: agent.portRanges,
-				DeliveryProbe: agent.deliveryProbe,
-			}
-		}
-	}
-	return n.planNodes
 }
 
 func symmetricDifference[K comparable, V any](a, b map[K]V) []K {

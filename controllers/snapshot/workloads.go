@@ -34,7 +34,6 @@ var allKinds = [...]Kinds{Pods, EndpointSlices, RealServerNodes, AddressClaims}
 // Names of the cache's field indexes.
 const (
 	podNodeIndex      = "spec.nodeName"
-	podUIDIndex       = "metadata.uid"
 	sliceServiceIndex = "serviceName"
 	slicePodIndex     = "endpoints.targetRef.name"
 )
@@ -130,7 +129,7 @@ func (w *Workloads) informer(ctx context.Context, object client.Object) (cache.I
 func Indexes(kind Kinds) (client.Object, map[string]client.IndexerFunc) {
 	switch kind {
 	case Pods:
-		return &corev1.Pod{}, map[string]client.IndexerFunc{podNodeIndex: indexPodNode, podUIDIndex: indexPodUID}
+		return &corev1.Pod{}, map[string]client.IndexerFunc{podNodeIndex: indexPodNode}
 	case EndpointSlices:
 		return &discoveryv1.EndpointSlice{}, map[string]client.IndexerFunc{sliceServiceIndex: indexSliceService, slicePodIndex: indexSlicePods}
 	case AddressClaims:
@@ -146,8 +145,6 @@ func indexPodNode(object client.Object) []string {
 	}
 	return nil
 }
-
-func indexPodUID(object client.Object) []string { return []string{string(object.GetUID())} }
 
 func indexSliceService(object client.Object) []string {
 	if service := object.GetLabels()[discoveryv1.LabelServiceName]; service != "" {

@@ -50,7 +50,8 @@ type Snapshot struct {
 	// on any director: kube-proxy deletes unmarked services, and connection sync needs the same
 	// services on all directors.
 	Marked bool
-	// Nodes is keyed by node name. If it is nil, every node is assumed to forward to all its pods.
+	// Nodes has, by name, at least those of the real servers and all that share a delivery address with one.
+	// If it is nil, every node is assumed to forward to all its pods.
 	Nodes map[string]Node
 	// AddressClaims are shared with the cache and must not be modified.
 	AddressClaims map[netip.Addr]*v1alpha1.AddressClaimSpec
