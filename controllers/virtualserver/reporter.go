@@ -191,6 +191,7 @@ func (r *Reporter) decide(ctx context.Context, name types.NamespacedName) (*dueS
 	first := !maps.Equal(before.terms, owned.terms)
 	if (!first || before.terms == nil) && !owned.needsWrite(vs, desired) {
 		before.terms = owned.terms
+		before.routineSince = time.Time{}
 		r.setState(name, before)
 		return nil, reconcile.Result{}, nil
 	}

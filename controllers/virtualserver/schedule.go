@@ -1,6 +1,7 @@
 package virtualserver
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"time"
@@ -15,7 +16,7 @@ import (
 
 const (
 	// urgentInterval is the minimum time between two writes of one status. relaxedInterval applies
-	// instead to changes of low urgency.
+	// instead to changes of low urgency. Routine changes are collected for as long.
 	urgentInterval  = time.Second
 	relaxedInterval = 10 * time.Second
 	// firstStatusTimeout is how long a VirtualServer without a status waits for its outcome, so
@@ -37,6 +38,8 @@ const (
 type writeState struct {
 	// written is the time of the last write, and waiting when the wait for the first outcome began.
 	written, waiting time.Time
+	// routineSince is when the first unwritten routine change was seen, or zero.
+	routineSince time.Time
 	// terms holds, by group, the term in which the status was last written or found to be current.
 	terms map[int32]int64
 	// yielded is set once the pending write has been requeued behind more urgent ones.
@@ -90,11 +93,16 @@ func (r *Reporter) outcomeDelay(vs *v1alpha1.VirtualServer, outcome conditions.O
 // It bounds the writes of a VirtualServer that keeps changing, and puts changed conditions first.
 func (r *Reporter) schedule(vs *v1alpha1.VirtualServer, desired v1alpha1.VirtualServerStatus, first bool, before *writeState) reconcile.Result {
 	urgency := conditions.UrgencyOf(vs.Status, desired)
-	interval := urgentInterval
-	if !first && urgency == conditions.UrgencyLow {
-		interval = relaxedInterval
+	due := before.written.Add(urgentInterval)
+	switch {
+	case first:
+	case urgency == conditions.UrgencyLow:
+		due = before.written.Add(relaxedInterval)
+	case conditions.Routine(vs.Status, desired):
+		before.routineSince = cmp.Or(before.routineSince, r.Now())
+		due = before.routineSince.Add(relaxedInterval)
 	}
-	if left := interval - r.Now().Sub(before.written); left > 0 {
+	if left := due.Sub(r.Now()); left > 0 {
 		return reconcile.Result{RequeueAfter: left, Priority: new(int(urgency))}
 	}
 	if urgency < conditions.UrgencyHigh && !before.yielded {

@@ -17,6 +17,8 @@ const (
 	maxRealServers = 64
 	// maxReasonLength is the API's limit for a real server's reason.
 	maxReasonLength = 256
+
+	reasonNotSelected = "no longer selected"
 )
 
 // entry is a real server with its observed state.
@@ -131,7 +133,7 @@ func removalReason(in Outcome) string {
 	if spec := &in.VirtualServer.Spec; spec.PodSelector == nil && spec.ServiceName == "" && spec.NodeSelector == nil {
 		return "removed from the spec"
 	}
-	return "no longer selected"
+	return reasonNotSelected
 }
 
 // severity orders states, worst first.

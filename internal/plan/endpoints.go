@@ -67,11 +67,11 @@ func (r *resolver) addEndpoints(vs *parsed.VirtualServer, add func(*candidate)) 
 		next.ports, next.serving = e.ports, e.Serving || e.Ready
 		next.keepsOpen = vs.ForService() && !refusesAtZero(vs.Service)
 		if e.Terminating && next.terminating == "" {
-			next.terminating = "its Service endpoint is terminating"
+			next.terminating = EndpointTerminating
 		}
 		// A terminating endpoint is never ready. Its readiness is in the condition serving.
 		if !e.Ready && (!e.Terminating || !e.Serving) {
-			next.unready, next.quiesced = "its Service endpoint is not ready", false
+			next.unready, next.quiesced = EndpointNotReady, false
 		}
 		add(next)
 	}

@@ -49,7 +49,7 @@ func (r *resolver) addSelected(vs *parsed.VirtualServer, add func(*candidate)) {
 			next := r.podCandidate(addr, pod, vs, nil)
 			next.anyPort = true
 			if !pod.Ready {
-				next.unready, next.quiesced = "its pod is not ready", false
+				next.unready, next.quiesced = PodNotReady, false
 			}
 			add(next)
 		}
@@ -74,7 +74,7 @@ func (r *resolver) podCandidate(addr netip.Addr, pod *Pod, vs *parsed.VirtualSer
 		next.unready, next.quiesced = r.unreadyDirector(addr)
 	}
 	if pod.Terminating {
-		next.terminating = "its pod is terminating"
+		next.terminating = PodTerminating
 	}
 	invalid := next.readAnnotations(pod)
 	if annotation, found := r.snapshot.NodeObjects.States[pod.Node]; found {

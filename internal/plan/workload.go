@@ -25,6 +25,14 @@ type Pod struct {
 	Ports []EndpointPort
 }
 
+// The reasons that a real server has at the start and the end of a pod's life.
+const (
+	PodNotReady         = "its pod is not ready"
+	PodTerminating      = "its pod is terminating"
+	EndpointNotReady    = "its Service endpoint is not ready"
+	EndpointTerminating = "its Service endpoint is terminating"
+)
+
 // Node is the agent's report about a node that forwards connections to its pods.
 type Node struct {
 	// Addresses are the node's own addresses, sorted.

@@ -1,0 +1,73 @@
+package conditions
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
+)
+
+// Routine reports whether two statuses differ only by pods that start or terminate. Such an update may wait, because
+// every agent receives it and no program depends on it. A failure, a recovery or a drain is not routine.
+func Routine(old, desired v1alpha1.VirtualServerStatus) bool {
+	sameSummary := old.ObservedGeneration == desired.ObservedGeneration && !stateChanged(withoutServers(old), withoutServers(desired))
+	if !sameSummary || !stateChanged(old, desired) || !slices.ContainsFunc(old.RealServers, isPod) {
+		return false
+	}
+	for _, server := range desired.RealServers {
+		if !isRoutineStep(old.RealServers, server) {
+			return false
+		}
+	}
+	for _, server := range old.RealServers {
+		left := !slices.ContainsFunc(desired.RealServers, sameServer(server))
+		if left && !isStarting(server) && !isTerminating(server) {
+			return false
+		}
+	}
+	return true
+}
+
+func withoutServers(status v1alpha1.VirtualServerStatus) v1alpha1.VirtualServerStatus {
+	status.RealServers = nil
+	status.RealServerCounts = nil
+	return status
+}
+
+// isRoutineStep reports whether a server is unchanged, new or terminating.
+func isRoutineStep(listed []v1alpha1.RealServerStatus, server v1alpha1.RealServerStatus) bool {
+	switch i := slices.IndexFunc(listed, sameServer(server)); {
+	case isTerminating(server):
+		return true
+	case i < 0:
+		return isStarting(server)
+	default:
+		return listed[i].State == server.State && listed[i].Weight == server.Weight
+	}
+}
+
+func isPod(server v1alpha1.RealServerStatus) bool {
+	return !isHost(server) && !plan.IsNodeServer(server.Pod)
+}
+
+// isStarting reports whether a server is in one of the states that a healthy pod passes through, up to Up.
+func isStarting(server v1alpha1.RealServerStatus) bool {
+	switch {
+	case strings.HasPrefix(server.Reason, v1alpha1.ReasonPodNotUsable):
+		return true // An EndpointSlice can arrive before its pod.
+	case !isPod(server):
+		return false
+	case server.State == v1alpha1.ObservedDown:
+		return server.Reason == plan.PodNotReady || server.Reason == plan.EndpointNotReady
+	default:
+		return server.State == v1alpha1.ObservedUp || server.State == v1alpha1.ObservedUnknown
+	}
+}
+
+func isTerminating(server v1alpha1.RealServerStatus) bool {
+	if server.Reason == reasonNotSelected {
+		return isPod(server)
+	}
+	return server.Reason == plan.PodTerminating || server.Reason == plan.EndpointTerminating
+}
