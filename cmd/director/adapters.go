@@ -14,6 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/controllers/virtualserver"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director"
+	"github.com/lvs-operator/lvs-operator/internal/director/inspect"
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
 	"github.com/lvs-operator/lvs-operator/internal/director/report"
 	"github.com/lvs-operator/lvs-operator/internal/health"
@@ -177,6 +178,19 @@ func (p forwarder) Site() virtualserver.Site {
 	}
 	return site
 }
+
+// scraped adapts the director to the metrics.
+type scraped struct {
+	*inspect.Inspector
+
+	director *director.Director
+}
+
+// Starting implements export.Director.
+func (s scraped) Starting() bool { return s.director.Starting() }
+
+// AwaitAnnouncements implements export.Director.
+func (s scraped) AwaitAnnouncements(ctx context.Context) { s.director.Urgent.Wait(ctx) }
 
 // hostKernel is the part of director.NodeKernel that kernel.Client implements itself.
 type hostKernel interface {

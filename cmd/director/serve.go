@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/netip"
 	"path/filepath"
+	"runtime/debug"
 
 	"golang.org/x/sync/errgroup"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
@@ -21,6 +22,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
+	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/live/export"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/untracked"
@@ -75,13 +77,12 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	group.Go(func() error { defer stopNotifying(); cluster.director.Run(ctx); return nil })
 	group.Go(func() error { cluster.api.Run(ctx, log, cluster.cacheOptions, cluster.setup); return nil })
 	group.Go(func() error { cluster.notifications.Run(notifyCtx); return nil })
-	source := liveData(o, cluster, client)
-	traffic := &export.Collector{Source: source, Buckets: client.IPVS().ConnectionTableSize, MaxSeries: int(o.maxSeries), Log: log}
+	traffic := liveData(o, cluster, client, log)
 	group.Go(func() error {
 		return listen.Serve(ctx, o.metrics, listen.Metrics("director", metrics.Registry, traffic))
 	})
 	group.Go(func() error {
-		return listen.Serve(ctx, o.health, export.Handler(source, healthHandler(cluster.director)))
+		return listen.Serve(ctx, o.health, export.Handler(traffic.Source, export.CapacityHandler(capacity, healthHandler(cluster.director))))
 	})
 	if err := group.Wait(); err != nil {
 		return err
@@ -89,12 +90,17 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	return cleanupIfRemoved(context.WithoutCancel(ctx), cluster.director, cluster.live, o.node, cluster.installation(cluster.live), log)
 }
 
-func liveData(o options, c *cluster, client *kernel.Client) export.Source {
+func liveData(o options, c *cluster, client *kernel.Client, log *slog.Logger) *export.Collector {
 	inspector := &inspect.Inspector{
 		Node: o.node, Director: forwarder{c}, Kernel: client.IPVS(), Dropped: client.Guard.Dropped, Link: c.director.LinkOf,
 	}
-	return &hits.Source{Source: inspector, AgentDir: filepath.Join(o.stateDir, "agent"), OwnDir: o.stateDir}
+	return &export.Collector{
+		Source:   &hits.Source{Source: inspector, AgentDir: filepath.Join(o.stateDir, "agent"), OwnDir: o.stateDir},
+		Director: scraped{inspector, c.director}, Buckets: client.IPVS().ConnectionTableSize, MaxSeries: int(o.maxSeries), Log: log,
+	}
 }
+
+func capacity() (live.Capacity, error) { return inspect.Capacity("/proc", debug.SetMemoryLimit(-1)) }
 
 // cleanup removes what directors left on the node. It also removes the agent's tables and filters, which would
 // go stale without an agent. A running agent recreates them.

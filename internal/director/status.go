@@ -249,6 +249,16 @@ func (d *Director) Ready() error {
 	}
 }
 
+// Starting reports whether the director is not a candidate because it has yet to read or program its VIPs.
+func (d *Director) Starting() bool {
+	s := d.current()
+	if s == nil {
+		return false
+	}
+	waiting := s.candidacy.result().waiting.For
+	return waiting == WaitingForPlan || waiting == WaitingForKernel
+}
+
 // Local holds the properties of the node that plans depend on.
 type Local struct {
 	Pool, Interface string

@@ -19,6 +19,8 @@ import (
 const (
 	// PortsPath returns a list of Ports. The optional parameter "vip" selects one VIP.
 	PortsPath = "/live/v1/ports"
+	// CapacityPath returns a director's Capacity.
+	CapacityPath = "/live/v1/capacity"
 	// ProbePath returns a Probe for the Target in the parameter "target". It requires POST.
 	ProbePath = "/live/v1/probe"
 )

@@ -30,6 +30,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/platform/paging"
 )
 
 // defaultRequestTimeout applies without --request-timeout.
@@ -45,6 +46,21 @@ type Client struct {
 	tunnel *http.Transport
 	// api sends the requests whose TLS state the typed clients would hide.
 	api *http.Client
+}
+
+// List implements client.Reader. It drops the managed fields and the images of Nodes from each page, because they are
+// most of a large cluster's lists. A list with a limit is returned unchanged.
+func (c *Client) List(ctx context.Context, into client.ObjectList, options ...client.ListOption) error {
+	if new(client.ListOptions).ApplyOptions(options).Limit > 0 {
+		return c.Client.List(ctx, into, options...)
+	}
+	return paging.List(ctx, c.Client, into, func(object client.Object) client.Object {
+		object.SetManagedFields(nil)
+		if node, ok := object.(*corev1.Node); ok {
+			node.Status.Images = nil
+		}
+		return object
+	}, options...)
 }
 
 // Connect returns a Client without sending a request. The caller must close it.

@@ -59,6 +59,11 @@ func (c *Client) Ports(ctx context.Context, s *State, from []Reporter, vip netip
 	return requestAll[[]live.Port](ctx, c, s, from, request{http.MethodGet, live.PortsPath, query, portsTimeout})
 }
 
+// Capacities requests the capacity of directors. Those of 0.5.0 and earlier report none.
+func (c *Client) Capacities(ctx context.Context, s *State, from []Reporter) (_ map[Reporter]live.Capacity, gaps []string) {
+	return requestAll[live.Capacity](ctx, c, s, from, request{http.MethodGet, live.CapacityPath, nil, portsTimeout})
+}
+
 // Probe has all reporters probe a target at once.
 func (c *Client) Probe(ctx context.Context, s *State, from []Reporter, target live.Target) (_ map[Reporter]live.Probe, gaps []string) {
 	return requestAll[live.Probe](ctx, c, s, from, request{http.MethodPost, live.ProbePath, url.Values{"target": {target.String()}}, probeTimeout})

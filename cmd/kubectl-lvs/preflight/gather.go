@@ -16,6 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
+	"github.com/lvs-operator/lvs-operator/internal/live"
 )
 
 // Fact is a value from the cluster. Gap is the reason why it could not be read, or empty.
@@ -40,8 +41,9 @@ type Facts struct {
 	Pools v1alpha1.DirectorPoolList
 	// PoolsGap affects only the advice, not the checks.
 	PoolsGap string
-	// Tables has the running directors that have responded.
-	Tables []ConnectionTable
+	// Tables and Capacities have the running directors that have responded.
+	Tables     []ConnectionTable
+	Capacities map[cluster.Reporter]live.Capacity
 }
 
 // ControlPlane holds the facts about a VIP for the API servers. It is empty if none is known.
@@ -84,7 +86,7 @@ func Gather(ctx context.Context, c *cluster.Client, planned netip.Addr) (f *Fact
 	f.CalicoBPF.Value, _, _ = unstructured.NestedBool(felix.Object, "spec", "bpfEnabled")
 	f.PoolsGap = cluster.Gap(client.IgnoreNotFound(c.List(ctx, &f.Pools)), "list directorpools.lvs-operator.io")
 	if len(f.Pools.Items) > 0 {
-		f.Tables = gatherTables(ctx, c)
+		f.gatherDirectors(ctx, c)
 	}
 	f.ControlPlane = gatherControlPlane(ctx, c, planned)
 	return f, nil

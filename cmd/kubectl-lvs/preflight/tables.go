@@ -21,23 +21,23 @@ type ConnectionTable struct {
 	Entries, Buckets int64
 }
 
-// gatherTables omits what it cannot read, because the check must not change the exit status.
-func gatherTables(ctx context.Context, c *cluster.Client) (tables []ConnectionTable) {
+// gatherDirectors omits what it cannot read, because these checks must not change the exit status.
+func (f *Facts) gatherDirectors(ctx context.Context, c *cluster.Client) {
 	state, err := c.State(ctx)
 	if err != nil {
-		return nil
+		return
 	}
 	var directors []cluster.Reporter
 	for i := range state.Directors {
 		directors = append(directors, cluster.Reporter{Component: cluster.Director, Node: state.Directors[i].Name})
 	}
+	f.Capacities, _ = c.Capacities(ctx, state, directors)
 	ports, _ := c.Ports(ctx, state, directors, netip.Addr{})
 	for i, director := range directors {
 		if buckets := state.Directors[i].Status.ConnectionTableSize; buckets > 0 && len(ports[director]) > 0 {
-			tables = append(tables, ConnectionTable{director.Node, live.Entries(ports[director]), buckets})
+			f.Tables = append(f.Tables, ConnectionTable{director.Node, live.Entries(ports[director]), buckets})
 		}
 	}
-	return tables
 }
 
 func (f *Facts) connectionTables() (Status, string) {

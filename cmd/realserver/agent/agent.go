@@ -159,7 +159,7 @@ func (c *cluster) runAll(ctx context.Context, node *repairer, loops ...func(cont
 	meter := podtraffic.New(podCounters, func(vip netip.Addr) bool { return sysctl.Forwards(c.options.sysctls, vip) })
 	node.counters = meter.Rebuild
 	source := &hits.Source{Source: meter, AgentDir: c.options.stateDir, OwnDir: c.options.stateDir}
-	traffic := &export.Collector{Source: source, Agent: true, MaxSeries: int(c.options.maxSeries), Log: c.log}
+	traffic := &export.Collector{Source: source, MaxSeries: int(c.options.maxSeries), Log: c.log}
 	c.ejector.Register(metrics.Registry, "lvs_realserver")
 	c.forwarder.Ejected = c.ejector.Ejected
 	c.forwarder.OnApplied = func(applied nodeplan.Plan) {

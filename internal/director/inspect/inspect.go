@@ -50,20 +50,31 @@ type Inspector struct {
 	Link func(vip netip.Addr) *checks.Link
 }
 
+// VIPs implements export.Director.
+func (i *Inspector) VIPs() (vips []netip.Addr, ports int) {
+	keys := i.Director.Keys()
+	slices.SortFunc(keys, netstate.Key.Compare)
+	for _, key := range slices.Compact(keys) {
+		desired, _ := i.Director.Plan(key.Addr)
+		vips = append(vips, key.Addr)
+		ports += len(desired.Owners)
+	}
+	return vips, ports
+}
+
 // Ports implements export.Source.
 func (i *Inspector) Ports(vip netip.Addr) []live.Port {
-	keys := []netstate.Key{{Addr: vip}}
+	vips := []netip.Addr{vip}
 	if !vip.IsValid() {
-		keys = i.Director.Keys()
-		slices.SortFunc(keys, netstate.Key.Compare)
+		vips, _ = i.VIPs()
 	}
 	var ports []live.Port
-	for _, key := range slices.Compact(keys) {
-		desired, planned := i.Director.Plan(key.Addr)
+	for _, vip := range vips {
+		desired, planned := i.Director.Plan(vip)
 		if !planned {
 			continue
 		}
-		address := i.Director.Address(key.Addr)
+		address := i.Director.Address(vip)
 		address.Desired = desired
 		for _, port := range conditions.Ports(address, i.Director.Report) {
 			port.Announced = address.Director == i.Node

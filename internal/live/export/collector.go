@@ -2,6 +2,7 @@ package export
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/netip"
 	"slices"
@@ -11,18 +12,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lvs-operator/lvs-operator/internal/live"
-	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 // DefaultMaxSeries is enough for about 500 ports with four checked servers each.
 const DefaultMaxSeries = 20000
 
-// The most series that a port, a server and a check produce.
-const (
-	seriesPerPort   = 6
-	seriesPerServer = 6
-	seriesPerCheck  = 2
-)
+// seriesPerPort is the most series that series.port sends.
+const seriesPerPort = 6
 
 func describe(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, append([]string{"namespace", "virtualserver", "service", "vip", "port", "protocol"}, labels...), nil)
@@ -57,17 +53,28 @@ var (
 	entries = prometheus.NewDesc("lvs_director_ipvs_entries", "IPVS connection entries of the exported ports, in any state.", nil, nil)
 	buckets = prometheus.NewDesc("lvs_director_ipvs_buckets", "The largest size of the IPVS hash table.", nil, nil)
 
-	omittedPorts = prometheus.NewDesc("lvs_metrics_omitted_ports", "Ports that lack some or all of their series because of the series limit.", nil, nil)
-	readFailed   = prometheus.NewDesc("lvs_metrics_read_failed", "1 if this scrape could not read all traffic counters from the kernel.", nil, nil)
+	omittedPorts = prometheus.NewDesc("lvs_metrics_omitted_ports",
+		"Ports that lack some or all of their series because of the series limit, or during startup.", nil, nil)
+	readFailed = prometheus.NewDesc("lvs_metrics_read_failed", "1 if this scrape could not read all traffic counters from the kernel.", nil, nil)
 )
+
+// Director lets a scrape limit its work, and leave the CPU and the kernel's lock to the director's own.
+type Director interface {
+	// VIPs returns the sorted VIPs and the number of all their ports, without describing any server.
+	VIPs() (vips []netip.Addr, ports int)
+	// Starting reports whether the director is still programming the VIPs that it needs to become a candidate.
+	Starting() bool
+	// AwaitAnnouncements blocks while VIPs wait for their first announcement, or until the context ends.
+	AwaitAnnouncements(context.Context)
+}
 
 // Collector exports the ports of a Source. It passes the kernel's counters on unchanged, so a restart
 // of the process does not affect them. Standby directors omit the gauges that describe the whole
 // pool, so that a sum over all directors and agents counts everything once.
 type Collector struct {
 	Source Source
-	// Agent is true if Source is an agent, which reports only the traffic of pods.
-	Agent bool
+	// Director is nil if Source is an agent, which reports only the traffic of pods.
+	Director Director
 	// Buckets returns the size of the IPVS hash table. It is nil for an agent.
 	Buckets func(context.Context) (int, error)
 	// MaxSeries limits the series of ports, servers and checks. 0 disables them.
@@ -101,20 +108,19 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 		series{out: out}.flag(readFailed, true)
 		return
 	}
-	ports, budget := c.Source.Ports(netip.Addr{}), c.MaxSeries
-	omitted := len(ports)
-	if !c.Agent {
-		// The totals of ports take precedence over servers, because alerts depend on them.
-		ports = ports[:min(len(ports), budget/seriesPerPort)]
+	agent, budget := c.Director == nil, c.MaxSeries
+	ports, omitted, err := c.read(ctx)
+	if !agent {
 		budget -= len(ports) * seriesPerPort
 	}
-	err := c.Source.Measure(ctx, ports)
 	if err != nil {
 		c.Log.Warn("Failed to read the traffic counters", "error", err)
 	}
 	for i := range ports {
 		port := &ports[i]
-		to := series{out, []string{port.Namespace, port.VirtualServer, port.Service, port.VIP.String(), strconv.Itoa(int(port.Port)), port.Protocol}}
+		to := series{out: out, labels: []string{
+			port.Namespace, port.VirtualServer, port.Service, port.VIP.String(), strconv.Itoa(int(port.Port)), port.Protocol,
+		}}
 		to.port(port)
 		if t := port.Traffic; t != nil && t.Cached != nil && budget > 0 {
 			budget--
@@ -124,9 +130,11 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 			budget--
 			to.counter(portDropped, *port.Dropped)
 		}
-		if needed := serverSeries(port); needed <= budget {
+		needed := 0
+		series{count: &needed}.servers(port, agent)
+		if needed <= budget {
 			budget, omitted = budget-needed, omitted-1
-			to.servers(port, c.Agent)
+			to.servers(port, agent)
 		}
 	}
 	if c.Buckets != nil && len(ports) > 0 {
@@ -139,35 +147,58 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	series{out: out}.flag(readFailed, err != nil)
 }
 
-func serverSeries(port *live.Port) (count int) {
-	for i := range port.Servers {
-		if server := &port.Servers[i]; server.Kind != live.Node {
-			count += seriesPerServer + seriesPerCheck*len(server.Checks)
-			if server.Traffic != nil && server.Traffic.Cached != nil {
-				count++
-			}
-			if server.Method == netstate.NAT.String() {
-				count += 2 // The packets and bytes of its replies.
-			}
-		}
+// read returns the ports whose totals fit into MaxSeries with their traffic, and the number of all ports. The totals
+// take precedence over servers, because alerts depend on them.
+func (c *Collector) read(ctx context.Context) (ports []live.Port, all int, err error) {
+	if c.Director == nil {
+		ports = c.Source.Ports(netip.Addr{})
+		return ports, len(ports), c.Source.Measure(ctx, ports)
 	}
-	return count
+	vips, all := c.Director.VIPs()
+	if c.Director.Starting() {
+		return nil, all, nil
+	}
+	limit := c.MaxSeries / seriesPerPort
+	for len(vips) > 0 && len(ports) < limit && ctx.Err() == nil {
+		c.Director.AwaitAnnouncements(ctx)
+		ports = append(ports, c.Source.Ports(vips[0])...)
+		vips = vips[1:]
+	}
+	if len(vips) == 0 || all < len(ports) {
+		all = len(ports) // The plans may have changed meanwhile.
+	}
+	ports = ports[:min(len(ports), limit)]
+	return ports, all, errors.Join(ctx.Err(), c.Source.Measure(ctx, ports))
 }
 
-// series sends samples that share label values.
+// series sends samples that share label values. If count is set, it only counts them.
 type series struct {
 	out    chan<- prometheus.Metric
 	labels []string
+	count  *int
 }
 
-func (s series) with(labels ...string) series { return series{s.out, slices.Concat(s.labels, labels)} }
+func (s series) with(labels ...string) series {
+	if s.count == nil {
+		s.labels = slices.Concat(s.labels, labels)
+	}
+	return s
+}
+
+func (s series) send(desc *prometheus.Desc, kind prometheus.ValueType, value float64) {
+	if s.count != nil {
+		*s.count++
+		return
+	}
+	s.out <- prometheus.MustNewConstMetric(desc, kind, value, s.labels...)
+}
 
 func (s series) counter(desc *prometheus.Desc, value uint64) {
-	s.out <- prometheus.MustNewConstMetric(desc, prometheus.CounterValue, float64(value), s.labels...)
+	s.send(desc, prometheus.CounterValue, float64(value))
 }
 
 func (s series) gauge(desc *prometheus.Desc, value float64) {
-	s.out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, s.labels...)
+	s.send(desc, prometheus.GaugeValue, value)
 }
 
 func (s series) flag(desc *prometheus.Desc, set bool) {

@@ -27,12 +27,29 @@ type source struct {
 	sent           *live.Volume
 	err            error
 
-	measured int
+	starting bool
+
+	described, measured int
 }
 
-func (s *source) Ports(netip.Addr) (ports []live.Port) {
+func (s *source) VIPs() (vips []netip.Addr, ports int) {
 	for i := range s.ports {
-		port := live.Port{Target: live.Target{VIP: netip.MustParseAddr("192.0.2.1"), Port: uint16(80 + i), Protocol: "TCP"}, Announced: s.announced}
+		vips = append(vips, netip.AddrFrom4([4]byte{192, 0, 2, byte(1 + i)}))
+	}
+	return vips, s.ports
+}
+
+func (s *source) Starting() bool                     { return s.starting }
+func (s *source) AwaitAnnouncements(context.Context) {}
+
+func (s *source) Ports(only netip.Addr) (ports []live.Port) {
+	vips, _ := s.VIPs()
+	for _, vip := range vips {
+		if only.IsValid() && only != vip {
+			continue
+		}
+		s.described++
+		port := live.Port{Target: live.Target{VIP: vip, Port: 80, Protocol: "TCP"}, Announced: s.announced}
 		for j := range s.servers {
 			address := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(j)}), 80)
 			port.Servers = append(port.Servers,
@@ -59,7 +76,7 @@ func (s *source) Probe(context.Context, live.Port) (live.Probe, error) { return 
 
 // scrape returns the sum of each metric, and the number of series with labels.
 func scrape(t rapid.TB, from *source, maxSeries int) (sums map[string]float64, series int) {
-	return gather(t, &Collector{Source: from, MaxSeries: maxSeries, Log: slog.New(slog.DiscardHandler)})
+	return gather(t, &Collector{Source: from, Director: from, MaxSeries: maxSeries, Log: slog.New(slog.DiscardHandler)})
 }
 
 func gather(t rapid.TB, collector *Collector) (sums map[string]float64, series int) {
@@ -105,6 +122,22 @@ func TestUnreadCountersAreAbsent(t *testing.T) {
 	}
 }
 
+// A director has no traffic counters for the pods behind a node.
+func TestOnlyExportedSeriesCountTowardTheLimit(t *testing.T) {
+	from := &source{ports: 2, servers: 10, announced: true, err: errors.New("no counters")}
+	const perServer = 4
+	if got, _ := scrape(t, from, 2*(seriesPerPort+10*perServer)); got["lvs_metrics_omitted_ports"] != 0 || got["lvs_server_state"] != 20 {
+		t.Errorf("got %v, want all 20 servers", got)
+	}
+}
+
+func TestStartingDirectorIsNotInspected(t *testing.T) {
+	from := &source{ports: 3, servers: 1, starting: true}
+	if got, _ := scrape(t, from, DefaultMaxSeries); from.described+from.measured > 0 || got["lvs_metrics_omitted_ports"] != 3 {
+		t.Errorf("described %d ports and exported %v, want only 3 omitted ports", from.described, got)
+	}
+}
+
 // stuckSource lists its ports only after release is closed.
 type stuckSource struct {
 	source
@@ -140,8 +173,8 @@ func TestSeriesLimit(t *testing.T) {
 		from := &source{ports: rapid.IntRange(0, 8).Draw(t, "ports"), servers: rapid.IntRange(1, 4).Draw(t, "servers"), announced: true}
 		limit := rapid.IntRange(1, 320).Draw(t, "limit")
 		sums, series := scrape(t, from, limit)
-		if series > limit || from.measured != min(from.ports, limit/seriesPerPort) {
-			t.Fatalf("exported %d series and measured %d ports", series, from.measured)
+		if series > limit || from.described != from.measured || from.measured != min(from.ports, limit/seriesPerPort) {
+			t.Fatalf("exported %d series, described %d ports and measured %d", series, from.described, from.measured)
 		}
 		_, all := scrape(t, from, DefaultMaxSeries)
 		complete := int(sums["lvs_server_state"]) / from.servers

@@ -43,6 +43,17 @@ func Handler(source Source, next http.Handler) http.Handler {
 	return mux
 }
 
+// CapacityHandler is like Handler for live.CapacityPath.
+func CapacityHandler(read func() (live.Capacity, error), next http.Handler) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/", next)
+	mux.Handle("GET "+live.CapacityPath, handler{slots: make(chan struct{}, 1)}.serve(func(*http.Request) (any, int, error) {
+		capacity, err := read()
+		return capacity, http.StatusInternalServerError, err
+	}))
+	return mux
+}
+
 type handler struct {
 	source Source
 	slots  chan struct{}

@@ -4,7 +4,6 @@ package paging
 
 import (
 	"context"
-	"reflect"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -15,13 +14,13 @@ import (
 // DefaultSize keeps a page of typical pods at a few MiB.
 const DefaultSize Size = 250
 
-// Each calls visit for each object of a list's kind, until it fails. The reader must not be a cache. The list is not changed.
+// Each calls visit for each object of an empty list's kind, until it fails. The reader must not be a cache.
 func Each[T runtime.Object](
 	ctx context.Context, reader client.Reader, kind client.ObjectList, visit func(T) error, options ...client.ListOption,
 ) error {
 	for next := ""; ; {
 		// A decoder would reuse the memory of the previous page, to which visit may still refer.
-		page := reflect.New(reflect.TypeOf(kind).Elem()).Interface().(client.ObjectList)
+		page := kind.DeepCopyObject().(client.ObjectList)
 		if err := reader.List(ctx, page, append(slices.Clip(options), client.Limit(DefaultSize), client.Continue(next))...); err != nil {
 			return err
 		}
@@ -35,7 +34,7 @@ func Each[T runtime.Object](
 	}
 }
 
-// List fills a list with the result of trim for each object. The reader must not be a cache.
+// List fills an empty list with the result of trim for each object. The reader must not be a cache.
 func List[T runtime.Object](
 	ctx context.Context, reader client.Reader, into client.ObjectList, trim func(T) T, options ...client.ListOption,
 ) error {
