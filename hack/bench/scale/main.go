@@ -28,7 +28,6 @@ type options struct {
 	systems   []system
 	rounds    int
 	checks    bool
-	rest      []string
 	fresh     bool
 	source    string
 	profile   string
@@ -53,7 +52,6 @@ func parse(args []string, help io.Writer) (options, error) {
 	flags.IntVar(&o.rounds, "rounds", 3, "rounds per number of virtual servers; numbers above 2000 run once")
 	quick := flags.Bool("quick", false, "run one round and do not save its results")
 	flags.BoolVar(&o.checks, "checks", false, "only compare the cost of 5,000 health checks per minute with keepalived")
-	flags.StringSliceVar(&o.rest, "rest", nil, "only compare idle pairs of directors from these `checkouts`; the first is the baseline")
 	flags.StringVar(&o.source, "source", "", "checkout whose director is measured (default: the current one)")
 	flags.StringVar(&o.profile, "profile", "", "profile the director and write its CPU and heap profiles to this directory")
 	flags.BoolVar(&o.fresh, "fresh", false, "discard the results of earlier runs")

@@ -20,9 +20,6 @@ const maxRepeated = 2000
 
 // measureAll runs the remaining rounds and reports all results, even if it is interrupted.
 func measureAll(ctx context.Context, o options, out io.Writer) error {
-	if len(o.rest) > 0 {
-		return compareRest(ctx, o, out)
-	}
 	if o.checks {
 		return withRig(ctx, o, out, func(rig *harness.Rig) error { return measureChecks(ctx, rig, o.docs, out) })
 	}
@@ -106,9 +103,6 @@ func withRig(ctx context.Context, o options, out io.Writer, measure func(*harnes
 	config := harness.Config{
 		Source: o.source, Tools: []string{"./hack/bench/scale/runner"}, Debian: []programs.Debian{programs.Keepalived}, MemoryMiB: o.memoryMiB,
 		Directors: plan.Directors(), VIPs: []v1alpha1.AddressRange{plan.VIPRange}, RealServers: []v1alpha1.AddressRange{plan.ServerRange},
-	}
-	if len(o.rest) > 0 {
-		config.Commands = []string{"realserver"}
 	}
 	if o.profile != "" {
 		dir, err := os.MkdirTemp("", "lvs-scale-")

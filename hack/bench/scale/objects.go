@@ -2,20 +2,16 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
-	"github.com/lvs-operator/lvs-operator/hack/bench/programs"
 	"github.com/lvs-operator/lvs-operator/hack/bench/scale/plan"
-	"github.com/lvs-operator/lvs-operator/hack/rig/objects"
 )
 
 func healthCheck(kind v1alpha1.HealthCheckType, interval time.Duration) []v1alpha1.HealthCheck {
@@ -62,32 +58,4 @@ func prepare(ctx context.Context, rig *harness.Rig, count int, checks []v1alpha1
 		return fmt.Errorf("creating virtual servers: %w", err)
 	}
 	return nil
-}
-
-// addRoutedPods adds a virtual server with a pod on each worker, and waits until all are in service.
-func addRoutedPods(ctx context.Context, rig *harness.Rig) error {
-	labels := map[string]string{"app": "routed"}
-	for i, worker := range plan.Workers() {
-		pod := objects.Pod(metav1.NamespaceDefault, "pod-"+worker.Name, worker, plan.PodIP(i))
-		pod.Labels = labels
-		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
-		if err := errors.Join(rig.API.AddNode(ctx, worker, nil), rig.API.AddPod(ctx, pod)); err != nil {
-			return err
-		}
-	}
-	vs := virtualServer(1, nil)
-	vs.Spec.RealServers = nil
-	vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodNode
-	vs.Spec.PodSelector = &metav1.LabelSelector{MatchLabels: labels}
-	workers, err := runStep[int32](ctx, rig, "workers", 1)
-	if err := errors.Join(err, rig.API.Create(ctx, vs)); err != nil {
-		return err
-	}
-	return programs.Poll(ctx, time.Second, 2*time.Minute, func(ctx context.Context) error {
-		err := rig.API.Get(ctx, client.ObjectKeyFromObject(vs), vs)
-		if counts := vs.Status.RealServerCounts; err == nil && (counts == nil || counts.Ready != workers) {
-			err = fmt.Errorf("the pods are not in service: %+v", vs.Status)
-		}
-		return err
-	})
 }

@@ -32,7 +32,7 @@ func lines() []line {
 		{name: "statuses", figure: statuses, baselineSystem: bare},
 		{name: "memory", figure: memory},
 		{name: "memory, peak", figure: memoryPeak},
-		{name: "CPU", figure: idleCPU, baselineCount: 500, minCount: 11}, // --rest measures a nearly empty director.
+		{name: "CPU", figure: idleCPU, baselineCount: 500, minCount: 11}, // make bench-rest measures a nearly empty director.
 		{name: "requests", figure: idleRequests, baselineCount: 500},
 		{name: "takeover, first", figure: takeoverFirst, baselineCount: 10},
 		{name: "takeover, all", figure: takeover, minus: takeoverFirst, baselineSystem: bare},

@@ -84,18 +84,6 @@ func Directors() []network.Host {
 	return directors
 }
 
-// Workers returns the further nodes of the measurement with routed pods.
-func Workers() []network.Host {
-	workers := []network.Host{host("worker1", 31), host("worker2", 32)}
-	for i := range workers {
-		workers[i].Management = network.Worker(i + 1).Management
-	}
-	return workers
-}
-
-// PodIP returns the address of a worker's pod.
-func PodIP(worker int) string { return fmt.Sprintf("10.244.%d.2", worker) }
-
 // Hosts returns all hosts.
 func Hosts() []network.Host {
 	farm := network.Host{
@@ -129,9 +117,6 @@ type IdleUsage struct {
 	CPUShare          float64
 	RequestsPerMinute float64
 }
-
-// RestUsage is the cost of an idle director that has a peer. CPUShare is a fraction of one CPU.
-type RestUsage struct{ CPUShare, SwitchesPerSecond float64 }
 
 // Memory is the current and the peak resident memory, in MiB.
 type Memory struct{ Resident, Peak float64 }

@@ -35,8 +35,6 @@ func steps() map[string]step {
 		"keepalived-HTTP":                  startKeepalived(network.Director1, httpCheck, plan.FastCheckSeconds),
 		"keepalived-memory":                keepalivedMemory,
 		"check-usage":                      checkUsage,
-		"workers":                          startWorkers,
-		"pair-usage":                       pairUsage,
 	}
 }
 

@@ -96,28 +96,12 @@ func terminate(ctx context.Context, pid int) error {
 
 // awaitVIPs waits until a director has reconciled count VIPs since it started.
 func awaitVIPs(ctx context.Context, host string, count int) error {
-	// A scrape costs the director CPU time for each VIP, so frequent ones would slow a large table down.
-	interval := time.Second + time.Duration(count)*5*time.Millisecond
-	return programs.Poll(ctx, interval, tableTimeout, func(ctx context.Context) error {
+	// The continuous scrapes are a part of the load, and must not delay the director.
+	return programs.Poll(ctx, time.Second, tableTimeout, func(ctx context.Context) error {
 		vips, err := programs.Metric(ctx, host, "lvs_director_vips")
 		if err == nil && int(vips) < count {
 			err = fmt.Errorf("%s has %.0f VIPs, want %d", host, vips, count)
 		}
 		return err
 	})
-}
-
-// startWorkers adds the workers, each with an agent and a route to one pod.
-func startWorkers(ctx context.Context, _ int) (any, error) {
-	for i, worker := range plan.Workers() {
-		worker.Sysctls = []string{"net.ipv4.ip_forward=1"}
-		worker.Setup = []string{"link add pod up type veth peer name inner", "link set inner up", "route add " + plan.PodIP(i) + " dev pod"}
-		if err := network.Add(ctx, worker); err != nil {
-			return nil, err
-		}
-		if _, err := network.Start(worker.Name, worker.Name, network.AgentCommand(worker.Name)...); err != nil {
-			return nil, err
-		}
-	}
-	return len(plan.Workers()), nil
 }

@@ -105,30 +105,3 @@ func cpuSeconds(pid int) (float64, error) {
 	used, err := programs.ProcessUsage(pid)
 	return used.CPU.Seconds(), err
 }
-
-// pairUsage measures both directors and the agents of count-1 workers during the same period, and returns the results by host.
-func pairUsage(ctx context.Context, count int) (any, error) {
-	result, pids, before := map[string]plan.RestUsage{}, map[string]int{}, map[string]programs.Usage{}
-	var err error
-	for i, host := range append(plan.Directors(), plan.Workers()[:count-1]...) {
-		program := programs.Director
-		if i >= len(plan.Directors()) {
-			program = network.AgentCommand(host.Name)[0]
-		}
-		if pids[host.Name], err = findProcess(host.Name, program); err == nil {
-			before[host.Name], err = programs.ProcessUsage(pids[host.Name])
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	err = waiting.For(ctx, samplePeriod)
-	for host, pid := range pids {
-		after, usageErr := programs.ProcessUsage(pid)
-		result[host], err = plan.RestUsage{
-			CPUShare:          (after.CPU - before[host].CPU).Seconds() / samplePeriod.Seconds(),
-			SwitchesPerSecond: float64(after.Switches-before[host].Switches) / samplePeriod.Seconds(),
-		}, errors.Join(err, usageErr)
-	}
-	return result, err
-}

@@ -1,0 +1,117 @@
+//go:build rig
+
+package native
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
+	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
+)
+
+const (
+	// restWarmUp lets most repeated announcements and the first probes pass.
+	restWarmUp = 10 * time.Second
+	// restSample is the interval of a director's audits.
+	restSample = 30 * time.Second
+)
+
+// restBench adds load to each pool in steps, and has a column for each pool.
+type restBench struct {
+	pools []*pool
+	table *table
+	// processes has the active director of each pool, its standby, and later its agent.
+	processes map[*pool][]*process
+}
+
+// restUsage is per second.
+type restUsage struct {
+	costs costs
+	// checks counts those of each pool's active director.
+	checks map[*pool]float64
+}
+
+func TestBenchRest(t *testing.T) {
+	rigtest.Long(t)
+	r := newSite(t)
+	rigtest.Respond(t, farm, ":80")
+	b := restBench{pools: newPools(t, r, 2), table: newTable("Commit"), processes: map[*pool][]*process{}}
+	defer b.table.publish(t, "rest", "bench-rest")
+	for _, p := range b.pools {
+		for i, role := range []string{"active", "standby"} {
+			b.processes[p] = append(b.processes[p], processOf(string(p.version)+role, p.directors[i], p.directors[i].Director))
+		}
+		p.serve(t, p.hosts(1, v1alpha1.HealthCheckTCP, 10*time.Second)...)
+	}
+	b.setIdle(t, "One VIP", b.sample(t, "hosts"))
+
+	for i, p := range b.pools {
+		worker := addNode(t, r, network.Worker(1+i), nil)
+		p.version.install(worker)
+		worker.Agent.Start(t)
+		worker.AddPod(t, fmt.Sprint("pod-", i), p.labels())
+		b.processes[p] = append(b.processes[p], processOf(string(p.version)+"agent", worker, worker.Agent))
+		p.serve(t, p.pods())
+	}
+	before := b.sample(t, "pods")
+	b.setIdle(t, "With a routed pod", before)
+
+	for _, check := range []v1alpha1.HealthCheckType{v1alpha1.HealthCheckTCP, v1alpha1.HealthCheckHTTP} {
+		for _, p := range b.pools {
+			p.serve(t, p.hosts(25, check, 3*time.Second)...)
+		}
+		after := b.sample(t, string(check))
+		b.set(t, fmt.Sprintf("CPU per %s check, µs", check), func(p *pool) float64 {
+			active := b.processes[p][0]
+			return 1000 * (after.costs[active].cpuMillis - before.costs[active].cpuMillis) / (after.checks[p] - before.checks[p])
+		})
+		before = after
+	}
+
+	for _, p := range b.pools {
+		p.serve(t, p.hosts(448, v1alpha1.HealthCheckTCP, 3*time.Second)...)
+	}
+	b.setIdle(t, "500 VIPs", b.sample(t, "many"))
+}
+
+func (b *restBench) sample(t *testing.T, phase string) restUsage {
+	t.Helper()
+	time.Sleep(restWarmUp)
+	rules := ""
+	for _, p := range b.pools {
+		rules += "tcp flags syn tcp dport 80 ip saddr " + p.directors[0].IP() + " counter; "
+	}
+	rigtest.Sh(t, farm, "nft 'table ip checks { chain count { type filter hook input priority 0; "+rules+"}; }'")
+	all := slices.Concat(slices.Collect(maps.Values(b.processes))...)
+	used := restUsage{measure(t, phase, all, func() { time.Sleep(restSample) }).per(restSample.Seconds()), map[*pool]float64{}}
+	listing := rigtest.Sh(t, farm, "nft list table ip checks && nft delete table ip checks")
+	for _, p := range b.pools {
+		used.checks[p] = sum(t, listing, p.directors[0].IP()+` counter packets (\d+)`) / restSample.Seconds()
+	}
+	return used
+}
+
+func (b *restBench) setIdle(t *testing.T, step string, used restUsage) {
+	t.Helper()
+	for i, role := range []string{"active director", "standby", "agent"}[:len(b.processes[b.pools[0]])] {
+		b.set(t, step+": CPU of the "+role+", ms/s", func(p *pool) float64 { return used.costs[b.processes[p][i]].cpuMillis })
+	}
+	b.set(t, step+": memory of the active director, MiB", func(p *pool) float64 { return memoryMiB(b.processes[p][0].pid()) })
+	for _, p := range b.pools {
+		b.processes[p][0].saveProfile(t, step+" heap", "heap?gc=1")
+	}
+}
+
+func (b *restBench) set(t *testing.T, row string, value func(*pool) float64) {
+	t.Helper()
+	first := value(b.pools[0])
+	b.table.set(row, b.pools[0].version.commit(t), "%.1f", first)
+	for _, p := range b.pools[1:] {
+		b.table.set(row, p.version.commit(t), "%.1f (%.2f×)", value(p), value(p)/first)
+	}
+}

@@ -1,0 +1,60 @@
+//go:build rig
+
+package native
+
+import (
+	"math"
+	"testing"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/hack/rig/simulation"
+)
+
+// counts are the figures of one size that do not depend on the machine's speed.
+type counts struct {
+	// framesPerBroadcast is the number of ARP frames from VIPs for each gratuitous one.
+	framesPerBroadcast float64
+	peakMiB            float64
+	// These are for one replaced pod.
+	statusWrites, watchBytes, agentAllocations float64
+}
+
+func (c *cluster) count(t *testing.T, size int) counts {
+	t.Helper()
+	const pods = 5
+	peaks := c.start(t, size)
+	defer c.stop(t)
+	time.Sleep(3 * time.Second) // The first announcements end.
+	counted, writes := countARP(t, c.activeNode), statusWrites(t, c.active.daemon)
+	used := c.measure(t, "counts", func() { c.replaceOneEach(t, c.apps(pods, true), 200*time.Millisecond) }).per(pods)
+	frames := counted()
+	found := counts{
+		framesPerBroadcast: frames.announcements / frames.gratuitous,
+		peakMiB:            peaks()[c.standby],
+		statusWrites:       (statusWrites(t, c.active.daemon) - writes) / pods,
+		watchBytes:         used[c.agent].apiBytes,
+		agentAllocations:   used[c.agent].allocatedBytes,
+	}
+	t.Logf("%d nodes: %+v", size, found)
+	return found
+}
+
+func TestCostsDoNotGrowWithTheCluster(t *testing.T) {
+	const smallSize, largeSize = 40, 160
+	c := newCluster(t)
+	small, large := c.count(t, smallSize), c.count(t, largeSize)
+	for _, limit := range []struct {
+		name      string
+		got, most float64
+	}{
+		{"ARP frames for each broadcast", large.framesPerBroadcast, 3},
+		{"KiB of a director's peak memory for each further pod", (large.peakMiB - small.peakMiB) * 1024 / ((largeSize - smallSize) * simulation.PodsPerNode), 20},
+		{"status writes for a replaced pod", large.statusWrites, 2.5},
+		{"growth of an agent's watch traffic for a replaced pod", large.watchBytes / small.watchBytes, 1.25},
+		{"growth of an agent's allocations for a replaced pod", large.agentAllocations / small.agentAllocations, 2},
+	} {
+		if math.IsNaN(limit.got) || limit.got <= 0 || limit.got > limit.most {
+			t.Errorf("%s: %.2f, want more than 0 and at most %v", limit.name, limit.got, limit.most)
+		}
+	}
+}
