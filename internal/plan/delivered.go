@@ -63,8 +63,12 @@ func (d Desired) ExpandPods(have netstate.Observation, prefer func(netstate.Dest
 	if seen.Destinations == nil {
 		seen.Destinations = map[netstate.DestinationKey]netstate.Destination{}
 	}
+	preferred := make(map[netstate.DestinationKey]bool, len(d.Delivered))
+	for key := range d.Delivered {
+		preferred[key] = prefer(key)
+	}
 	pods := slices.SortedFunc(maps.Keys(d.Delivered), func(a, b netstate.DestinationKey) int {
-		return cmp.Or(compareBools(!prefer(a), !prefer(b)), a.Addr.Compare(b.Addr), cmp.Compare(a.Port, b.Port))
+		return cmp.Or(compareBools(!preferred[a], !preferred[b]), a.Addr.Compare(b.Addr), cmp.Compare(a.Port, b.Port))
 	})
 	for _, key := range pods {
 		pod := d.Delivered[key]

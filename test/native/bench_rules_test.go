@@ -49,7 +49,7 @@ func requestRate(t *testing.T, node *rigtest.Node, connection string) float64 {
 // TestBenchRules compares nginx on an active director that has a pod with nginx on a node that only tracks connections.
 func TestBenchRules(t *testing.T) {
 	rigtest.Long(t)
-	const rounds = 21
+	const rounds = 15
 	r := newSite(t)
 	// The switch shares the CPU, and its own filters would hide a part of the difference.
 	if err := network.Sysctl("", "net.bridge.bridge-nf-call-iptables=0"); !errors.Is(err, fs.ErrNotExist) {
@@ -65,22 +65,43 @@ func TestBenchRules(t *testing.T) {
 		node.AddPod(t, fmt.Sprint("pod-", i), p.labels())
 		p.serve(t, p.pods())
 	}
+	nodes, columns := []*rigtest.Node{}, []string{}
+	for _, p := range pools {
+		nodes, columns = append(nodes, p.directors[0]), append(columns, p.version.commit(t))
+	}
+	empty := addNode(t, r, network.Worker(2), nil)
+	startNginx(t, empty)
+	chains := copyBaseChains(t, nodes[len(nodes)-1], empty)
+	nodes, columns = append(nodes, empty), append(columns, fmt.Sprintf("its %d base chains, without rules", chains))
 	for _, connection := range []string{"keep-alive", "close"} {
-		ratios := map[*pool][]float64{}
+		ratios := make([][]float64, len(nodes))
 		for range rounds {
 			base := requestRate(t, control, connection)
-			for _, p := range pools {
-				ratios[p] = append(ratios[p], requestRate(t, p.directors[0], connection)/base)
+			for i, node := range nodes {
+				ratios[i] = append(ratios[i], requestRate(t, node, connection)/base)
 			}
 		}
-		for _, p := range pools {
-			sorted := slices.Sorted(slices.Values(ratios[p]))
-			results.set("Requests, "+connection, p.version.commit(t), "%.2f× (%.2f to %.2f)", sorted[rounds/2], sorted[rounds/4], sorted[3*rounds/4])
+		for i, all := range ratios {
+			slices.Sort(all)
+			results.set("Requests, "+connection, columns[i], "%.2f× (%.2f to %.2f)", all[rounds/2], all[rounds/4], all[3*rounds/4])
 		}
 	}
-	for _, p := range pools {
-		listing := rigtest.Sh(t, p.directors[0].Name, "nft list ruleset")
-		others := rigtest.Sh(t, control.Name, "nft list ruleset")
-		results.set("Base chains", p.version.commit(t), "%d", strings.Count(listing, " hook ")-strings.Count(others, " hook "))
+}
+
+// copyBaseChains copies the operator's base chains without their rules, which no change of a rule can beat.
+func copyBaseChains(t *testing.T, from, to *rigtest.Node) (count int) {
+	t.Helper()
+	var table, script string
+	for line := range strings.Lines(rigtest.Sh(t, from.Name, "nft list chains")) {
+		line = strings.TrimSpace(line)
+		if strings.HasPrefix(line, "table ") {
+			table = line
+		} else if strings.HasPrefix(line, "type ") && strings.Contains(table, "lvs-operator") {
+			count++
+			script += fmt.Sprintf("%s chain base%d { %s }; }\n", table, count, line)
+		}
 	}
+	_, err := network.Run(t.Context(), to.Name, script, "nft", "-f", "-")
+	rigtest.Must(t, err)
+	return count
 }

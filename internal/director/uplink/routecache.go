@@ -24,7 +24,7 @@ const (
 	// routeDebounce batches route changes: a node that starts ten pods causes one round of planning.
 	routeDebounce = 500 * time.Millisecond
 	// maxCachedRoutes is the size above which a refresh empties the cache, which otherwise grows
-	// as pods come and go.
+	// as pods come and go. If the plans need more, the cache may grow to twice that.
 	maxCachedRoutes = 4096
 )
 
@@ -46,6 +46,8 @@ type RouteCache struct {
 
 	mu     sync.Mutex
 	routes map[netip.Addr]plan.Reach
+	// limit is the current maximum of routes. It is 0 while the plans fill an emptied cache.
+	limit int
 	// generation counts refreshes. A lookup that overlaps one is not cached.
 	generation     int
 	suspendedUntil time.Time
@@ -53,7 +55,10 @@ type RouteCache struct {
 
 // NewRouteCache returns an empty cache. It calls changed when an earlier result is out of date.
 func NewRouteCache(k RouteKernel, changed func(), log *slog.Logger) *RouteCache {
-	return &RouteCache{kernel: k, changed: changed, log: log, failed: wakeup.NewSignal(), routes: map[netip.Addr]plan.Reach{}}
+	return &RouteCache{
+		kernel: k, changed: changed, log: log, failed: wakeup.NewSignal(),
+		routes: map[netip.Addr]plan.Reach{}, limit: maxCachedRoutes,
+	}
 }
 
 // Lookup returns the route to an address, or false if it is currently unknown. It blocks for at
@@ -127,7 +132,11 @@ func (c *RouteCache) wait(ctx context.Context, changes <-chan struct{}) bool {
 func (c *RouteCache) refresh(ctx context.Context) bool {
 	c.mu.Lock()
 	c.generation++
-	if len(c.routes) > maxCachedRoutes {
+	if c.limit == 0 {
+		c.limit = max(maxCachedRoutes, 2*len(c.routes))
+	}
+	if len(c.routes) > c.limit {
+		c.limit = 0
 		c.routes = map[netip.Addr]plan.Reach{}
 		c.mu.Unlock()
 		c.changed()

@@ -189,3 +189,19 @@ func TestOversizedCacheIsEmptied(t *testing.T) {
 		}
 	})
 }
+
+func TestRoutesThatPlansNeedAreNotDroppedTwice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, cache, callbacks := startCache(t)
+		for range 3 {
+			for i := range maxCachedRoutes + 1 {
+				cache.Lookup(netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}))
+			}
+			r.set(podAddr, byVeth)
+			statetest.Advance(time.Second)
+		}
+		if got := callbacks(); got != 1 {
+			t.Errorf("%d callbacks, want 1", got)
+		}
+	})
+}

@@ -214,7 +214,11 @@ func (d *Delivery) deliveryRoutes() (map[netip.Addr]netlink.Route, error) {
 // through the default gateway.
 func (d *Delivery) addUnreachable() error {
 	for _, network := range netstate.DeliveryNetworks() {
-		err := d.ns.Route.RouteReplace(unreachableRoute(network))
+		// Replacing an IPv6 route causes an event even without a change, and all routes to real servers would be looked up again.
+		err := d.ns.Route.RouteAdd(unreachableRoute(network))
+		if netns.IsErrno(err, unix.EEXIST) {
+			continue
+		}
 		if err != nil && (network.Addr().Is4() || !netns.IsErrno(err, unix.EAFNOSUPPORT, unix.EOPNOTSUPP)) {
 			return fmt.Errorf("making %s unreachable: %w", network, err)
 		}

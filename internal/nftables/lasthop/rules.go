@@ -43,6 +43,11 @@ func tracking() []nft.Chain {
 func delivery(noReset bool) []nft.Chain {
 	in := deliverChain.In(podsTable())
 	out := deliverOutChain.In(podsTable())
+	probes := probesChain.In(podsTable())
+	for _, f := range nft.Families {
+		in.Add(f.Rule("other traffic", nft.Not(f.ToVIP()), probesChain.Goto()))
+		out.Add(f.Rule("other traffic", nft.Not(f.ToVIP()), nft.Accept()))
+	}
 	isProbe := nft.All(nft.IsTCP(), nft.DPort.Is(netstate.DeliveryProbePort))
 	for _, f := range nft.Families {
 		// Conntrack treats a packet of an unknown connection as new. A director relays such packets
@@ -56,14 +61,15 @@ func delivery(noReset bool) []nft.Chain {
 			f.Rule("replies need the incoming interface", nft.IIFName.In(returningSet().Name), hasLocalPod(f), setConnectionMark(netstate.ReplyMark)),
 			markCiliumPods(f),
 			toPods,
-			f.Rule("probe of a director", f.HopLimit().Is(1), isProbe, resetOrDrop(noReset)),
 		)
+		probes.Add(f.Rule("probe of a director", f.HopLimit().Is(1), isProbe, resetOrDrop(noReset)))
 		out.Add(skipUnknown, divertProcesses(f), toPods)
 	}
 	if !noReset {
-		in.Add(nft.NewRule("probe of a remote director", isProbe, nft.MSS.Is(netstate.RemoteProbeMSS), nft.RejectNoRoute()))
+		probes.Add(nft.NewRule("probe of a remote director", isProbe, nft.MSS.Is(netstate.RemoteProbeMSS), nft.RejectNoRoute()))
 	}
-	return []nft.Chain{in, out}
+	in.Add(nft.NewRule("the remaining packets", probesChain.Goto()))
+	return []nft.Chain{probes, in, out}
 }
 
 // afterDNAT separates the packets that got a pod from those that are still for a VIP.

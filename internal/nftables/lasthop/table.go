@@ -19,6 +19,8 @@ var (
 	// wins.
 	deliverChain    = nft.ChainSpec{Name: "deliver", Hook: nftables.ChainHookPrerouting, Priority: -111, Type: nftables.ChainTypeNAT}
 	deliverOutChain = nft.ChainSpec{Name: "deliver-out", Hook: nftables.ChainHookOutput, Priority: -111, Type: nftables.ChainTypeNAT}
+	// Reached from deliverChain.
+	probesChain = nft.ChainSpec{Name: "probes"}
 	// After connection tracking, before routing.
 	replyMarkChain = nft.ChainSpec{Name: "reply-mark", Hook: nftables.ChainHookPrerouting, Priority: -150}
 	// After deliverChain has marked a connection.
