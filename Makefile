@@ -35,7 +35,7 @@ FROM ?= 00d803c
 # The oldest version that supports Services of type LoadBalancer.
 SERVICES_FROM ?= 0305ef6
 # The last released version, to which a rollback returns.
-ROLLBACK_TO ?= 14dc05b5
+ROLLBACK_TO ?= 08f17e4d
 
 E2E = $(GO) test -tags e2e -count=1 -parallel 3
 # Parts can run at the same time, each in a lab with a name of its own.

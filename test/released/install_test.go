@@ -81,6 +81,16 @@ func TestValuesOf14dc05b5KeepTheirEffect(t *testing.T) {
 		"--control-plane=192.168.11.100:7443", "kind: VirtualServer", "port: 9345", "--internal-clients=ClusterProxy", "--flow-cache")
 }
 
+func TestValuesOf08f17e4dKeepTheirEffect(t *testing.T) {
+	wantRendered(t, render(t, chart, "--values", "testdata/08f17e4d/every-value.yaml"),
+		"name: edge-", "team: network", "apply-crds", "@sha256:0123",
+		"manager-priority", "--log-level=debug", "--manager-argument", "manager-annotation", "manager-label",
+		"director-affinity", "director-priority", "type: OnDelete", "--director-argument",
+		"agent-priority", "maxUnavailable: 17", "--agent-argument", "--flow-cache-max-flows=131072",
+		"45s", "12s", "target-label", "metric-label",
+		"pool-label", "refreshInterval: 35s", "tcpTimeout: 2h", "guard: Enabled", "passiveDetection: Disabled")
+}
+
 func wantRendered(t *testing.T, rendered string, texts ...string) {
 	t.Helper()
 	for _, want := range texts {
@@ -93,7 +103,7 @@ func wantRendered(t *testing.T, rendered string, texts ...string) {
 // TestReusedValuesYieldCurrentDefaults imitates helm upgrade --reuse-values, which replaces the
 // chart's values.yaml with that of the installed release.
 func TestReusedValuesYieldCurrentDefaults(t *testing.T) {
-	for _, release := range []string{"0305ef6", "2726f18", "14dc05b5"} {
+	for _, release := range []string{"0305ef6", "2726f18", "14dc05b5", "08f17e4d"} {
 		t.Run(release, func(t *testing.T) { wantCurrentDefaults(t, release) })
 	}
 }
