@@ -153,9 +153,9 @@ func (b *clusterBench) scrape(t *testing.T) {
 // singlePods runs without heartbeats, whose traffic depends on the duration and not on the pods.
 func (b *clusterBench) singlePods(t *testing.T) {
 	const count = 8
-	before := statusWrites(t, b.active.daemon)
+	before := b.active.total(t, statusWrites)
 	remote := b.measure(t, "remote pod", func() { b.replaceOneEach(t, b.apps(count, false), 0) }).per(count)
-	b.set("A replaced pod: status writes", "%.1f", (statusWrites(t, b.active.daemon)-before)/count)
+	b.set("A replaced pod: status writes", "%.1f", (b.active.total(t, statusWrites)-before)/count)
 	b.setTraffic("A replaced pod", remote)
 	local := b.measure(t, "local pod", func() { b.replaceOneEach(t, b.apps(count, true), 1300*time.Millisecond) }).per(count)
 	b.setGrowth("A replaced pod on its own node: CPU of the agent, ms", local[b.agent].cpuMillis)

@@ -16,7 +16,9 @@ type counts struct {
 	framesPerBroadcast float64
 	peakMiB            float64
 	// These are for one replaced pod.
-	statusWrites, watchBytes, agentAllocations float64
+	statusWrites, watchBytes float64
+	// agentAllocations is in bytes per reconcile, because timing decides how many events one covers.
+	agentAllocations float64
 }
 
 func (c *cluster) count(t *testing.T, size int) counts {
@@ -25,15 +27,17 @@ func (c *cluster) count(t *testing.T, size int) counts {
 	peaks := c.start(t, size)
 	defer c.stop(t)
 	time.Sleep(3 * time.Second) // The first announcements end.
-	counted, writes := countARP(t, c.activeNode), statusWrites(t, c.active.daemon)
+	counted, writes := countARP(t, c.activeNode), c.active.total(t, statusWrites)
+	reconciled := c.agent.total(t, reconciles)
 	used := c.measure(t, "counts", func() { c.replaceOneEach(t, c.apps(pods, true), 200*time.Millisecond) }).per(pods)
+	reconciled = c.agent.total(t, reconciles) - reconciled
 	frames := counted()
 	found := counts{
 		framesPerBroadcast: frames.announcements / frames.gratuitous,
 		peakMiB:            peaks()[c.standby],
-		statusWrites:       (statusWrites(t, c.active.daemon) - writes) / pods,
+		statusWrites:       (c.active.total(t, statusWrites) - writes) / pods,
 		watchBytes:         used[c.agent].apiBytes,
-		agentAllocations:   used[c.agent].allocatedBytes,
+		agentAllocations:   used[c.agent].allocatedBytes * pods / reconciled,
 	}
 	t.Logf("%d nodes: %+v", size, found)
 	return found
@@ -51,7 +55,7 @@ func TestCostsDoNotGrowWithTheCluster(t *testing.T) {
 		{"KiB of a director's peak memory for each further pod", (large.peakMiB - small.peakMiB) * 1024 / ((largeSize - smallSize) * simulation.PodsPerNode), 20},
 		{"status writes for a replaced pod", large.statusWrites, 2.5},
 		{"growth of an agent's watch traffic for a replaced pod", large.watchBytes / small.watchBytes, 1.25},
-		{"growth of an agent's allocations for a replaced pod", large.agentAllocations / small.agentAllocations, 2},
+		{"growth of an agent's allocations for a change of a pod", large.agentAllocations / small.agentAllocations, 1.65},
 	} {
 		if math.IsNaN(limit.got) || limit.got <= 0 || limit.got > limit.most {
 			t.Errorf("%s: %.2f, want more than 0 and at most %v", limit.name, limit.got, limit.most)

@@ -156,18 +156,26 @@ func watchMemory(t *testing.T, processes []*process) (stop func() map[*process]f
 	}
 }
 
-// statusWrites returns the number of a daemon's PATCH requests so far. Leases use PUT.
-func statusWrites(t *testing.T, daemon *rigtest.Daemon) float64 {
+// Patterns of the series that tests add up. Statuses use PATCH, and Leases PUT.
+const (
+	statusWrites = `rest_client_requests_total\{.*method="PATCH".*\}`
+	reconciles   = `controller_runtime_reconcile_total\{.*\}`
+)
+
+func (p *process) total(t *testing.T, series string) float64 {
 	t.Helper()
-	text, err := daemon.Exposition(t.Context())
+	text, err := p.daemon.Exposition(t.Context())
 	rigtest.Must(t, err)
-	return sum(t, text, `\nrest_client_requests_total\{.*method="PATCH".*\} (\S+)`)
+	return sum(t, text, `\n`+series+` (\S+)`)
 }
 
 // arpFrames counts what a node sends. Announcements are those with a VIP as their sender.
 type arpFrames struct{ all, announcements, gratuitous float64 }
 
-// countARP counts a node's frames on the LAN until the returned function is called.
+// minBroadcasts keeps a count from falling between two rounds of announcements.
+const minBroadcasts = 20
+
+// countARP counts a node's frames on the LAN until the returned function is called, which waits for minBroadcasts.
 func countARP(t *testing.T, node *rigtest.Node) (stop func() arpFrames) {
 	t.Helper()
 	const rules = `table netdev frames {
@@ -180,9 +188,17 @@ func countARP(t *testing.T, node *rigtest.Node) (stop func() arpFrames) {
 	}`
 	_, err := network.Run(t.Context(), "", fmt.Sprintf(rules, node.Name, simulation.VIPRange), "nft", "-f", "-")
 	rigtest.Must(t, err)
-	return func() arpFrames {
-		listing := rigtest.Sh(t, "", "nft list table netdev frames && nft delete table netdev frames")
-		count := func(name string) float64 { return sum(t, listing, `packets (\d+) bytes \d+ comment "`+name) }
-		return arpFrames{count("all"), count("announcements"), count("gratuitous")}
+	return func() (frames arpFrames) {
+		defer rigtest.Sh(t, "", "nft delete table netdev frames")
+		rigtest.Eventually(t, 2*time.Minute, func() error {
+			listing := rigtest.Sh(t, "", "nft list table netdev frames")
+			count := func(name string) float64 { return sum(t, listing, `packets (\d+) bytes \d+ comment "`+name) }
+			frames = arpFrames{count("all"), count("announcements"), count("gratuitous")}
+			if frames.gratuitous < minBroadcasts {
+				return fmt.Errorf("%s has sent only %+v", node, frames)
+			}
+			return nil
+		})
+		return frames
 	}
 }
