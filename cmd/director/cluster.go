@@ -106,7 +106,6 @@ func newCluster(ctx context.Context, o options, k *kernel.Client, log *slog.Logg
 			Delivers:   checks.ProbeDelivery,
 			Ping:       ping.Probe,
 		},
-		Timer:                 wakeup.NewKernelTimer(),
 		APIServerCheck:        controlplane.NewReadiness(api.Config),
 		ControlPlane:          o.controlPlane.Addr(),
 		Leases:                &c.leases,

@@ -30,7 +30,6 @@ Flags:
 `
 
 func main() {
-	reduceWakeups()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))

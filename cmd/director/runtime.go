@@ -2,17 +2,11 @@ package main
 
 import (
 	"context"
-	"crypto/fips140"
-	"crypto/rand"
-	"io"
 	"os"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
-	"unsafe"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
@@ -60,30 +54,5 @@ const singleCPUProcs = 4
 func reserveThreads() {
 	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) == 1 {
 		runtime.GOMAXPROCS(singleCPUProcs)
-	}
-}
-
-// quietRandom reads the kernel's random numbers as crypto/rand does, but without entering the Go scheduler. Before
-// Linux 6.11, the nonce of each heartbeat would otherwise wake the runtime's monitor thread.
-type quietRandom struct{ fallback io.Reader }
-
-// Read implements io.Reader.
-func (r quietRandom) Read(p []byte) (int, error) {
-	// getrandom(2) returns this many bytes at once.
-	const maxAtomic = 256
-	if len(p) <= maxAtomic {
-		n, _, errno := unix.RawSyscall(unix.SYS_GETRANDOM, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), unix.GRND_NONBLOCK)
-		if errno == 0 && int(n) == len(p) {
-			return len(p), nil
-		}
-	}
-	return r.fallback.Read(p)
-}
-
-// reduceWakeups must be called before any other goroutine starts.
-func reduceWakeups() {
-	wakeup.RelaxTimers()
-	if !fips140.Enabled() {
-		rand.Reader = quietRandom{rand.Reader}
 	}
 }

@@ -111,8 +111,6 @@ type Config struct {
 	Log     *slog.Logger
 	// Clock must keep running while the host is suspended. It defaults to announce.Boottime.
 	Clock announce.Clock
-	// Timer is that of the liveness loop. It may be nil.
-	Timer *wakeup.Timer
 }
 
 func withDefaults(cfg Config) Config {

@@ -104,7 +104,6 @@ func (s *session) wireLiveness(restored []checkpoint.Group) {
 		Restored:     restored,
 		Gossip:       s.gossip,
 		Wake:         wake,
-		Timer:        cfg.Timer,
 		BeforeRole:   s.relay.UpdateRole,
 		SetLeader:    s.vips.SetLeader,
 		RequestProbe: s.onSuspicion,

@@ -48,19 +48,14 @@ func listen(addr netip.AddrPort) (*sockets, error) {
 	s.closed = make(chan struct{})
 	buffer := make([]byte, 1<<16)
 	go pump(s.packets, s.closed, func() (*memberlist.Packet, error) {
-		size, from, err := s.receive(buffer)
-		return &memberlist.Packet{Buf: slices.Clone(buffer[:size]), From: net.UDPAddrFromAddrPort(from), Timestamp: time.Now()}, err
+		size, from, err := udp.ReadFromUDPAddrPort(buffer)
+		if err != nil {
+			return nil, err
+		}
+		return &memberlist.Packet{Buf: slices.Clone(buffer[:size]), From: net.UDPAddrFromAddrPort(from), Timestamp: time.Now()}, nil
 	})
 	go pump(s.streams, s.closed, tcp.Accept)
 	return s, nil
-}
-
-func (s *sockets) receive(buffer []byte) (size int, from netip.AddrPort, err error) {
-	closed := s.raw.Read(func(fd uintptr) bool {
-		size, from, err = datagram.Receive(int(fd), buffer)
-		return !errors.Is(err, syscall.EAGAIN)
-	})
-	return size, from, cmp.Or(closed, err)
 }
 
 // send fails if the socket's buffer is full, because the liveness loop must not block.

@@ -3,7 +3,6 @@
 package liveness
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -57,8 +56,6 @@ type Loop struct {
 	Gossip   Gossip
 	Electors []Elector
 	Wake     wakeup.Signal
-	// Timer defaults to that of the Go runtime.
-	Timer *wakeup.Timer
 
 	stalls Stalls
 	tickAt time.Time
@@ -66,7 +63,7 @@ type Loop struct {
 
 // Run steps until ctx ends.
 func (l *Loop) Run(ctx context.Context) {
-	timer := cmp.Or(l.Timer, wakeup.NewTimer())
+	timer := time.NewTimer(Tick)
 	for expired := true; ; {
 		timer.Reset(l.step(expired))
 		select {

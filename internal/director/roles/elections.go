@@ -51,9 +51,8 @@ type Config struct {
 	// Restored holds the roles of the previous process.
 	Restored []checkpoint.Group
 	Gossip   Gossip
-	// Wake and Timer are those of the liveness loop.
-	Timer *wakeup.Timer
-	Wake  wakeup.Signal
+	// Wake is that of the liveness loop.
+	Wake wakeup.Signal
 	// BeforeRole is called for each decision, before the resulting role is published.
 	BeforeRole func(current, next state.Role)
 	// SetLeader starts or stops the announcements of a group before it returns.
@@ -179,7 +178,7 @@ func (e *Elections) applySettings() {
 
 // Run runs the liveness loop until ctx ends. Call Yield first to release the Leases.
 func (e *Elections) Run(ctx context.Context) {
-	loop := liveness.Loop{Now: e.env.Clock.Now, Gossip: e.cfg.Gossip, Wake: e.cfg.Wake, Timer: e.cfg.Timer}
+	loop := liveness.Loop{Now: e.env.Clock.Now, Gossip: e.cfg.Gossip, Wake: e.cfg.Wake}
 	var waits []func()
 	for _, elector := range e.electors {
 		waits = append(waits, elector.Start(ctx))

@@ -10,14 +10,12 @@ import (
 	"os"
 	"syscall"
 	"time"
-	"unsafe"
 
 	"github.com/mdlayher/packet"
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
-	"github.com/lvs-operator/lvs-operator/internal/platform/datagram"
 )
 
 // receiveBuffer bounds the frames that queue up during a stall. See maxDrainFrames.
@@ -97,7 +95,7 @@ func (p *Port) Wait() error {
 func (p *Port) Receive(buf []byte) (int, bool, error) {
 	var n int
 	err := p.control(func(fd int) (err error) {
-		n, _, err = datagram.Receive(fd, buf)
+		n, err = unix.Read(fd, buf)
 		return err
 	})
 	switch {
@@ -114,13 +112,8 @@ func (p *Port) Receive(buf []byte) (int, bool, error) {
 // Send implements ethernet.Port.
 func (p *Port) Send(frame []byte) error {
 	err := p.control(func(fd int) error {
-		// The socket never blocks. With a regular system call, the Go scheduler could run all other
-		// goroutines between any two of thousands of frames.
-		_, _, errno := unix.RawSyscall(unix.SYS_WRITE, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(frame))), uintptr(len(frame)))
-		if errno != 0 {
-			return errno
-		}
-		return nil
+		_, err := unix.Write(fd, frame)
+		return err
 	})
 	switch {
 	case err == nil:

@@ -110,11 +110,11 @@ func (s *Sockets) Replies(handle func(netip.Addr)) {
 
 func drain(fd int, handle func(netip.Addr)) {
 	for range maxReplies {
-		_, from, err := datagram.Receive(fd, nil)
+		from, err := datagram.Source(fd)
 		if err != nil {
 			return
 		}
-		handle(from.Addr())
+		handle(from)
 	}
 }
 

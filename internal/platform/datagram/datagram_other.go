@@ -9,8 +9,3 @@ import (
 
 // Send is not supported.
 func Send(int, []byte, netip.AddrPort) error { return errors.ErrUnsupported }
-
-// Receive is not supported.
-func Receive(int, []byte) (int, netip.AddrPort, error) {
-	return 0, netip.AddrPort{}, errors.ErrUnsupported
-}

@@ -2,7 +2,6 @@ package wakeup
 
 import (
 	"context"
-	"math"
 	"sync/atomic"
 	"time"
 )
@@ -26,16 +25,4 @@ func NextTick(interval time.Duration) time.Duration {
 // SleepUntilTick waits for NextTick. It returns false if ctx ends first.
 func SleepUntilTick(ctx context.Context, interval time.Duration) bool {
 	return Sleep(ctx, NextTick(interval))
-}
-
-// Timer sends a value on C after the duration of the latest Reset. An earlier value may still arrive.
-type Timer struct {
-	C     <-chan time.Time
-	Reset func(time.Duration)
-}
-
-// NewTimer returns a stopped Timer of the Go runtime.
-func NewTimer() *Timer {
-	timer := time.NewTimer(math.MaxInt64)
-	return &Timer{C: timer.C, Reset: func(d time.Duration) { timer.Reset(d) }}
 }
