@@ -32,6 +32,10 @@ const (
 	// within the last minute. False is the healthy state.
 	ConditionAddressConflict = "AddressConflict"
 
+	// ConditionEarlyTakeover indicates whether a standby can replace a dead node before its Lease
+	// expires. It is absent while no other director is active.
+	ConditionEarlyTakeover = "EarlyTakeover"
+
 	// ConditionAnnouncementsSeen indicates whether the director receives the other directors'
 	// announcements. If it does not, a switch or hypervisor may be dropping them, and clients may
 	// not follow a failover.
@@ -292,6 +296,20 @@ const (
 	// ReasonAnnouncementNotSeen means that three consecutive announcements from another director
 	// did not arrive, which takes three minutes by default.
 	ReasonAnnouncementNotSeen = "AnnouncementNotSeen"
+
+	// ReasonNotCandidate means that the director's Candidate condition is not True.
+	ReasonNotCandidate = "NotCandidate"
+
+	// ReasonNoHeartbeats means that an active director's gossip does not arrive.
+	ReasonNoHeartbeats = "NoHeartbeats"
+
+	// ReasonNoReferenceHost means that no third host on the network answers, so a standby cannot tell
+	// a dead director from its own isolation.
+	ReasonNoReferenceHost = "NoReferenceHost"
+
+	// ReasonOnlyARP means that an active director has answered neither ICMP nor TCP. Behind a switch
+	// that suppresses ARP, its node would seem alive after its death.
+	ReasonOnlyARP = "OnlyARP"
 
 	// ReasonAlive means that the director's node and pod are ready, or that it holds the Lease.
 	ReasonAlive = "Alive"

@@ -72,8 +72,8 @@ type DirectorSpec struct {
 type DirectorStatus struct {
 	// conditions are Ready, Candidate, APIReachable, AddressConflict, AnnouncementsSeen,
 	// KernelAnswers, IPVSAvailable, FullyProgrammed, ConnectionsSynced and Alive, and where they apply
-	// InterfacesReady, GatewaysReady, RoutesAdvertised, RoutePolicyEnforced and TablesMatch. The active director writes Alive
-	// for all directors. While Alive is False, the rest of the status is stale.
+	// EarlyTakeover, InterfacesReady, GatewaysReady, RoutesAdvertised, RoutePolicyEnforced and TablesMatch. The active director
+	// writes Alive for all directors. While Alive is False, the rest of the status is stale.
 	// +listType=map
 	// +listMapKey=type
 	// +kubebuilder:validation:MaxItems=16

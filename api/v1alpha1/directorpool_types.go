@@ -434,6 +434,17 @@ type Gossip struct {
 	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('50ms') && duration(self) <= duration('1s')",message="must be from 50ms to 1s"
 	// +optional
 	ProbeInterval metav1.Duration `json:"probeInterval,omitzero"`
+
+	// heartbeatInterval is the time between an active director's heartbeats. If it is set, the
+	// director is replaced after 2.5 intervals of silence, unless its node answers ARP or NDP. A
+	// pause of the node or its network of 1.5 intervals can then cause a takeover. If it is unset,
+	// heartbeats are 50ms apart, and probeInterval determines the silence. The valid range is 10ms to 1s.
+	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:MaxLength=32
+	// +kubebuilder:validation:Pattern=`^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$`
+	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('10ms') && duration(self) <= duration('1s')",message="must be from 10ms to 1s"
+	// +optional
+	HeartbeatInterval metav1.Duration `json:"heartbeatInterval,omitzero"`
 }
 
 // IPVSSettings are node-wide IPVS settings.

@@ -259,7 +259,7 @@ pool:
   # spec.notify of the DirectorPool. Example: {url: "http://10.0.0.9:8080/lvs"}.
   notify: {}
   # spec.gossip of the DirectorPool. Example: {port: 7956, probeInterval: 100ms}. The port must be
-  # open between directors for TCP and UDP.
+  # open between directors for TCP and UDP. {heartbeatInterval: 10ms} gives the fastest takeover.
   gossip: {}
   # spec.announcement of the DirectorPool. Example: {refreshInterval: 10s}.
   announcement: {}

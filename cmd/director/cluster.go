@@ -111,6 +111,7 @@ func newCluster(ctx context.Context, o options, k *kernel.Client, log *slog.Logg
 		Leases:                &c.leases,
 		NodeRenewedAt:         c.nodeRenewedAt,
 		IsNode:                c.isNode,
+		Workers:               c.workers,
 		StateDir:              o.stateDir,
 		ListDesired:           c.listDesired,
 		Changed:               func(key netstate.Key) { c.changed.Add(key) },
@@ -241,6 +242,13 @@ func (c *cluster) listDesired(ctx context.Context) (map[netstate.Key]struct{}, e
 func (c *cluster) isNode(addr netip.Addr) bool {
 	planner := c.planner.Load()
 	return planner != nil && planner.Shared.IsNode(addr)
+}
+
+func (c *cluster) workers() []netip.Addr {
+	if planner := c.planner.Load(); planner != nil {
+		return planner.Shared.Workers()
+	}
+	return nil
 }
 
 func (c *cluster) nodeRenewedAt(ctx context.Context, addr netip.Addr) (time.Time, error) {

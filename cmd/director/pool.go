@@ -31,7 +31,7 @@ func poolOf(pool v1alpha1.DirectorPool) state.Pool {
 		Gateways:       parsed.Gateways(&pool),
 		Refresh:        spec.Announcement.RefreshInterval.Duration,
 		Election:       election.Settings{LeaseDuration: spec.Election.LeaseDuration.Duration, Preemption: preemptionOf(spec)},
-		Gossip:         peers.GossipSettings{Port: uint16(spec.Gossip.Port), ProbeInterval: spec.Gossip.ProbeInterval.Duration},
+		Gossip:         gossipOf(spec.Gossip),
 		Groups:         int(spec.Election.Groups),
 		ConnectionSync: syncOf(pool),
 		Guard:          spec.Guard != v1alpha1.GuardDisabled,
@@ -86,4 +86,12 @@ func syncIDOf(pool types.UID) uint8 {
 	h := fnv.New32a()
 	h.Write([]byte(pool))
 	return uint8(h.Sum32()%255) + 1
+}
+
+func gossipOf(spec v1alpha1.Gossip) peers.GossipSettings {
+	return peers.GossipSettings{
+		Port:          uint16(spec.Port),
+		ProbeInterval: spec.ProbeInterval.Duration,
+		Heartbeat:     spec.HeartbeatInterval.Truncate(time.Millisecond),
+	}
 }

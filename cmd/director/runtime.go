@@ -44,15 +44,14 @@ func tuneGC(ctx context.Context) {
 	}
 }
 
-// singleCPUProcs is GOMAXPROCS on a node with one CPU. Go polls the network late while its only
-// thread is busy, which delays Lease renewals and gossip behind bulk work. With spare threads the
-// kernel schedules instead, and it favors a thread that has just woken up. On larger nodes, spare
-// threads would add a fifth to the context switches of an idle director.
-const singleCPUProcs = 4
+// minProcs is the lowest GOMAXPROCS. Go polls the network late while all its threads are
+// busy, which delays Lease renewals, gossip and announcements behind bulk work. With spare threads the
+// kernel schedules instead, and it favors a thread that has just woken up.
+const minProcs = 4
 
-// reserveThreads applies singleCPUProcs, unless the environment sets GOMAXPROCS.
+// reserveThreads applies minProcs, unless the environment sets GOMAXPROCS.
 func reserveThreads() {
-	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) == 1 {
-		runtime.GOMAXPROCS(singleCPUProcs)
+	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < minProcs {
+		runtime.GOMAXPROCS(minProcs)
 	}
 }

@@ -1058,6 +1058,19 @@ spec:
                 description: gossip configures how directors monitor each other without
                   the API server.
                 properties:
+                  heartbeatInterval:
+                    description: |-
+                      heartbeatInterval is the time between an active director's heartbeats. If it is set, the
+                      director is replaced after 2.5 intervals of silence, unless its node answers ARP or NDP. A
+                      pause of the node or its network of 1.5 intervals can then cause a takeover. If it is unset,
+                      heartbeats are 50ms apart, and probeInterval determines the silence. The valid range is 10ms to 1s.
+                    maxLength: 32
+                    pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be from 10ms to 1s
+                      rule: duration(self) >= duration('10ms') && duration(self) <=
+                        duration('1s')
                   port:
                     default: 7956
                     description: |-

@@ -193,8 +193,8 @@ spec:
                 description: |-
                   conditions are Ready, Candidate, APIReachable, AddressConflict, AnnouncementsSeen,
                   KernelAnswers, IPVSAvailable, FullyProgrammed, ConnectionsSynced and Alive, and where they apply
-                  InterfacesReady, GatewaysReady, RoutesAdvertised, RoutePolicyEnforced and TablesMatch. The active director writes Alive
-                  for all directors. While Alive is False, the rest of the status is stale.
+                  EarlyTakeover, InterfacesReady, GatewaysReady, RoutesAdvertised, RoutePolicyEnforced and TablesMatch. The active director
+                  writes Alive for all directors. While Alive is False, the rest of the status is stale.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

@@ -99,6 +99,18 @@ func (n *NodeStore) HasAddress(addr netip.Addr) bool {
 	return n.owners[addr] > 0
 }
 
+// AddressesOutside returns the addresses of the nodes that are not directors of a pool, in any order.
+func (n *NodeStore) AddressesOutside(pool string) (all []netip.Addr) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for name := range n.nodes {
+		if n.directors[name].pool != pool {
+			all = append(all, n.addressesOf(name)...)
+		}
+	}
+	return all
+}
+
 // Networks returns the networks of each node whose agent or director reports any.
 func (n *NodeStore) Networks() map[string][]netip.Prefix {
 	n.mu.Lock()

@@ -42,6 +42,11 @@ func (s *Shared) ServiceOf(name types.NamespacedName) string {
 // IsNode reports whether an address belongs to a node.
 func (s *Shared) IsNode(addr netip.Addr) bool { return s.cluster.Nodes.HasAddress(addr) }
 
+// Workers returns the addresses of the nodes that are not directors of this director's pool.
+func (s *Shared) Workers() []netip.Addr {
+	return s.cluster.Nodes.AddressesOutside(s.plans.currentSite().Pool)
+}
+
 // GatewayProblem returns why a gateway of the director's pool gets no plan, or "".
 func (s *Shared) GatewayProblem(gateway netip.Addr) string {
 	site := s.plans.currentSite()

@@ -72,6 +72,7 @@ type DirectorOutcome struct {
 	// Unseen maps groups whose announcements do not arrive to their active director.
 	Unseen     map[int32]string
 	Syncing    Syncing
+	Takeover   Takeover
 	Interfaces Interfaces
 	// Gateways has an entry for each gateway of the pool: why it cannot be announced, or the zero Failure.
 	Gateways []Failure
@@ -124,6 +125,7 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 	set := &conditionSet{previous: in.Director.Status.Conditions, generation: in.Director.Generation, now: in.Now}
 	ready := set.directorReady(in)
 	set.candidate(in, ready)
+	set.earlyTakeover(in.Takeover, ready.Status == metav1.ConditionTrue && !in.Waiting.isSet())
 	set.apiReachable(in.API)
 	set.addressConflict(in.Conflicts)
 	set.announcementsSeen(in.Unseen)

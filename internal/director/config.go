@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/arming"
+	"github.com/lvs-operator/lvs-operator/internal/director/arpprobe"
 	"github.com/lvs-operator/lvs-operator/internal/director/checks"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
@@ -44,6 +45,7 @@ type NodeKernel interface {
 // LinkProber probes hosts on one link, as a *neighbor.Prober does.
 type LinkProber interface {
 	checks.Network
+	arpprobe.Network
 	Watch(netip.Addr) neighbor.Presence
 	MonitorLiveness(ctx context.Context, pinger neighbor.Pinger, changed func(netip.Addr))
 	SetLink(neighbor.Link)
@@ -82,6 +84,8 @@ type Config struct {
 	NodeRenewedAt func(context.Context, netip.Addr) (time.Time, error)
 	// IsNode reports whether an address is known to belong to a node. It may be nil.
 	IsNode func(netip.Addr) bool
+	// Workers is arpprobe.Config.Workers.
+	Workers func() []netip.Addr
 	// APIServerCheck runs the health checks of that type. It may be nil.
 	APIServerCheck health.Checker
 	// ControlPlane is the API server's VIP, or the zero Addr.

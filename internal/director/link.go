@@ -66,7 +66,7 @@ func (s *session) newLink(name string) (link, error) {
 		})
 		l.prober = arpprobe.New(s.env, arpprobe.Config{
 			Interface: name, Representative: s.vips.Representative, Plans: s.director.Plans.Worker.Store.Plans,
-			Report: s.elections.SetProbeResult, Ping: s.director.cfg.Network.Ping,
+			Report: s.elections.SetProbeResult, Ping: s.director.cfg.Network.Ping, Workers: s.director.cfg.Workers,
 		})
 	}
 	l.name = name

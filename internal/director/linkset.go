@@ -60,6 +60,14 @@ func (s *linkSet) requestProbe() {
 	}
 }
 
+// evidence is arpprobe.Prober.Evidence on the primary link.
+func (s *linkSet) evidence(node string) (hasReference, proven bool) {
+	if links := s.all(); len(links) > 0 {
+		return links[0].prober.Evidence(node)
+	}
+	return false, false
+}
+
 func (s *linkSet) peersChanged() {
 	if links := s.all(); len(links) > 0 {
 		links[0].prober.PeersChanged()
@@ -139,9 +147,20 @@ func (s *linkSet) Network(name string) l2.Network { return s.named(name).network
 // Probe probes VIPs and hosts on their links at the same time. Targets on a secondary link that is
 // down count as silent, so that it cannot prevent a takeover.
 func (s *linkSet) Probe(ctx context.Context, targets []netip.Addr) (neighbor.Result, error) {
+	return s.onLinks(targets, func(link LinkProber, targets []netip.Addr) (neighbor.Result, error) { return link.Probe(ctx, targets) })
+}
+
+// Confirm is like Probe.
+func (s *linkSet) Confirm(ctx context.Context, targets []netip.Addr, suspicion neighbor.Suspicion) (neighbor.Result, error) {
+	return s.onLinks(targets, func(link LinkProber, targets []netip.Addr) (neighbor.Result, error) {
+		return link.Confirm(ctx, targets, suspicion)
+	})
+}
+
+func (s *linkSet) onLinks(targets []netip.Addr, probe func(LinkProber, []netip.Addr) (neighbor.Result, error)) (neighbor.Result, error) {
 	links, p := s.all(), s.env.View().Placement
 	if len(links) == 1 {
-		return links[0].network.Probe(ctx, targets)
+		return probe(links[0].network, targets)
 	}
 	byLink := map[string][]netip.Addr{}
 	for _, target := range targets {
@@ -156,7 +175,7 @@ func (s *linkSet) Probe(ctx context.Context, targets []netip.Addr) (neighbor.Res
 			continue
 		}
 		probes.Go(func() (err error) {
-			if results[i], err = l.network.Probe(ctx, byLink[l.name]); i > 0 && len(byLink) > 1 && errors.Is(err, neighbor.ErrNotReady) {
+			if results[i], err = probe(l.network, byLink[l.name]); i > 0 && len(byLink) > 1 && errors.Is(err, neighbor.ErrNotReady) {
 				return nil
 			}
 			return err

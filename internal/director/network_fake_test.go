@@ -193,3 +193,7 @@ func (n *fakeNode) Networks(context.Context) (all netstate.Networks, _ error) {
 func (n *fakeNode) AddNodes(ctx context.Context, nodes map[netip.Addr]netip.Addr) error {
 	return n.SetNodes(ctx, nodes)
 }
+
+func (p fakeProber) Confirm(ctx context.Context, targets []netip.Addr, _ neighbor.Suspicion) (neighbor.Result, error) {
+	return p.Probe(ctx, targets)
+}

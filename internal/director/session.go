@@ -144,6 +144,7 @@ func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 			s.links.peersChanged()
 		}
 		s.director.metrics.members.Set(float64(set.Gossip.AliveCount()))
+		changed = s.elections.Outlook.Update(view, set.Gossip, time.Now()) || changed
 		if now := deadNodes(set.Gossip); changed || !slices.Equal(now, dead) {
 			dead = now
 			s.director.cfg.Changed(netstate.Key{})
@@ -224,13 +225,14 @@ func (s *session) onTransition(t roles.Transition) {
 	}
 	s.director.metrics.active.WithLabelValues(s.name, strconv.Itoa(t.Group)).Set(gaugeValue(t.Active))
 	s.director.metrics.transitions.WithLabelValues(t.Reason).Inc()
-	s.director.cfg.Log.Info("Changed role", "pool", s.name, "group", t.Group, "active", t.Active, "reason", t.Reason, "gap", t.Gap)
+	s.director.cfg.Log.Info("Changed role",
+		"pool", s.name, "group", t.Group, "active", t.Active, "reason", t.Reason, "gap", t.Gap, "evidence", t.Evidence)
 	if s.director.cfg.RoleChanged != nil {
 		s.director.cfg.RoleChanged(s.name, t)
 	}
 	if t.Active && t.Reason == string(election.HolderDead) {
 		// The node has just failed a probe, so relaying to it is pointless.
-		s.relay.MarkDown(s.env.View().Groups[t.Group].Previous)
+		s.relay.Suspend(s.env.View().Groups[t.Group].Previous)
 	}
 }
 

@@ -126,6 +126,7 @@ func (s *session) describeRoles(view *state.View, status *conditions.DirectorOut
 	default:
 		status.Answering = conditions.AnsweringPeer
 	}
+	status.Takeover = conditions.Takeover(s.elections.Outlook.Current())
 	status.TotalGroups = int32(max(len(view.Groups), 1))
 	report.AddTransitions(status, s.elections.Transitions())
 }

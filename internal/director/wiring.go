@@ -137,5 +137,6 @@ func (s *session) wireChecks() {
 		Publish:      s.gossip.Publish,
 	})
 	s.links.witnesses = witness.New(witness.Config{Peers: s.gossip.View, Publish: s.gossip.Publish, RenewedAt: cfg.NodeRenewedAt})
+	s.elections.Outlook.Evidence = s.links.evidence
 	s.candidacy = &candidacy{env: s.env, plans: s.director.Plans, answeringPeer: s.elections.AnsweringPeer}
 }

@@ -35,8 +35,12 @@ func TestFirstStandbyAnnouncesUntilItsWriteLoses(t *testing.T) {
 	}
 	k.beginWrite(d.At, d)
 	k.onConflict(d.At)
+	if d := k.decide(d.At); !d.Announce {
+		t.Errorf("it stops after a conflict, which the holder's last renewal may have caused: %+v", d)
+	}
+	k.onRead(d.At, d.At, version("2", "other", "o1", "2", 1))
 	if d := k.decide(d.At); d.Announce {
-		t.Errorf("it announces after a conflict: %+v", d)
+		t.Errorf("it announces although another standby has won: %+v", d)
 	}
 }
 
@@ -44,5 +48,13 @@ func TestSecondStandbyWaitsForItsWrite(t *testing.T) {
 	k, first := loseHolder(t, Peer{Node: "preferred", Candidacy: Candidacy{Candidate: true, Priority: 1}})
 	if d := k.decide(first.At.Add(rankDelay)); first.Announce || d.Announce || d.Write != Acquire {
 		t.Errorf("want only a write, got %+v and then %+v", first, d)
+	}
+}
+
+func TestEvidenceNamesTheSteps(t *testing.T) {
+	k, d := loseHolder(t)
+	const want = "[node=holder nodeReplied=false arpSuppressed=false references=1 referencesReplied=1 silence=75ms probe=100ms decision=0s]"
+	if got := k.evidence(d.At).LogValue().String(); got != want {
+		t.Errorf("evidence = %s, want %s", got, want)
 	}
 }

@@ -125,7 +125,7 @@ func (v *View) decideStandby() Decision {
 	if !v.Now.Before(d.NextAt) {
 		return Decision{Write: Acquire, Reason: Expired}
 	}
-	if at := v.detector().earlyTakeoverAt(v.Own.Stalls.Recent(v.Now)); !at.IsZero() {
+	if at := v.detector().earlyTakeoverAt(v.overloaded()); !at.IsZero() {
 		at = at.Add(delay + ifDead)
 		if !v.Now.Before(at) {
 			return Decision{Write: Acquire, Reason: HolderDead}
@@ -140,10 +140,21 @@ func (v *View) decideStandby() Decision {
 	return d
 }
 
+func (v *View) overloaded() bool { return v.Own.Damping.active(v.Now) && v.Own.Stalls.Recent(v.Now) }
+
 // anticipates reports whether the director announces before its write has taken a dead holder's Lease.
-// Only the first in rank does, because the others write at least rankDelay later.
+// Only the first in rank does, because the others write at least rankDelay later. It continues through
+// conflicts and failed requests, for as long as the holder stays dead and no peer takes over.
 func (v *View) anticipates(d Decision) bool {
-	return d.Reason == HolderDead && d.Write == Acquire && v.takeoverDelay() == 0
+	if d.Announce || !v.Self.Candidate || v.Self.Terminating {
+		return false
+	}
+	if !v.Own.Anticipating {
+		return d.Reason == HolderDead && v.takeoverDelay() == 0
+	}
+	at := v.detector().earlyTakeoverAt(v.overloaded())
+	overtaken := v.PeerReports.any(PeerReport.claims) || v.PeerAnnouncedAt.After(at)
+	return !at.IsZero() && !v.Now.Before(at) && !overtaken
 }
 
 // decideRestarted handles a Lease that names an earlier pod on this node. The director takes it

@@ -11,7 +11,7 @@ type Decision struct {
 	Announce bool
 	// Confirmed means that Announce is backed by an unexpired Lease of this process.
 	Confirmed bool
-	// Anticipated means that Announce lasts only while Write is in flight, and that it may lose. Decide
+	// Anticipated means that Announce precedes the write that takes a dead holder's Lease, which may lose. Decide
 	// leaves it false, and the Elector sets it.
 	Anticipated bool
 	// Write is ignored while another write is in flight.

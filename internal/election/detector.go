@@ -30,7 +30,8 @@ func (f failureDetector) holderLostAt() time.Time {
 	if r.Claim.Epoch != f.lease.Epoch {
 		return time.Time{}
 	}
-	return r.lostSince(f.lease.ChangedAt)
+	// A renewal that is seen now may have been in flight for its whole timeout.
+	return r.lostSince(f.lease.ChangedAt.Add(-f.duration / 3))
 }
 
 // holderSuspectedAt returns the time after which a probe of the holder must start, or zero if none is needed.
@@ -45,22 +46,24 @@ func (f failureDetector) holderSuspectedAt() time.Time {
 	return lostAt
 }
 
+// holderDead reports whether the holder is dead, and no renewal has been seen since.
 func (f failureDetector) holderDead() bool {
-	return f.reports.find(f.lease.Holder).dead() && !f.holderLostAt().IsZero()
+	r := f.reports.find(f.lease.Holder)
+	return r.dead() && r.Claim.Epoch == f.lease.Epoch && !r.lostSince(f.lease.ChangedAt).IsZero()
 }
 
 // earlyTakeoverAt returns when a dead holder's unexpired Lease may be taken, or zero. In three cases
 // a renewal must be missing too. Without reference hosts (see NetworkProbe), this node may be the
-// one that is cut off. If this process stalled recently, the holder's node may be stalling too. And a
+// one that is cut off. If this director is overloaded, the holder's node may be stalling too. And a
 // holder that answers ARP, and has renewed since it fell silent, is behind a firewall.
-func (f failureDetector) earlyTakeoverAt(stalled bool) time.Time {
-	if !f.holderDead() {
+func (f failureDetector) earlyTakeoverAt(overloaded bool) time.Time {
+	holder := f.reports.find(f.lease.Holder)
+	if !holder.dead() || f.holderLostAt().IsZero() {
 		return time.Time{}
 	}
-	holder := f.reports.find(f.lease.Holder)
 	at := f.network.downSince(f.now, holder, f.holderLostAt())
 	firewalled := f.network.Probe.Proxied && f.lease.ChangedAt.After(holder.Liveness.LostAt)
-	if !at.IsZero() && (f.network.Probe.HostsProbed == 0 || stalled || firewalled) {
+	if !at.IsZero() && (f.network.Probe.HostsProbed == 0 || overloaded || firewalled) {
 		return later(at, f.lease.ChangedAt.Add(f.duration/2))
 	}
 	return at
@@ -96,8 +99,9 @@ func (f failureDetector) provisionalTakeoverAt() time.Time {
 		return time.Time{}
 	}
 	at := f.network.downSince(f.now, r, r.Liveness.LostAt)
-	if !at.IsZero() && r.Liveness.Cause == liveness.NetworkProbe && r.Claim.Confirmed && node == f.lease.Holder {
-		// A holder that was merely paused ignores provisional claims until its Lease expires.
+	unverified := f.network.Probe.HostsReplied == 0 && r.Liveness.Cause == liveness.NetworkProbe
+	if !at.IsZero() && unverified && r.Claim.Confirmed && node == f.lease.Holder {
+		// This node may be the one that is cut off, and the holder ignores provisional claims until its Lease expires.
 		return later(at, f.lease.ChangedAt.Add(f.duration))
 	}
 	return at
@@ -119,7 +123,9 @@ func (v *View) probeTarget(d Decision) string {
 	if status := v.PeerReports.find(node).Liveness; status.Cause == liveness.GossipProbes && v.Network.Probe.NodeReplied {
 		since = later(since, status.DiedAt) // Only from then on does a probe question ARP replies.
 	}
-	if node != "" && v.Network.probeDue(v.Now, node, since) {
+	// An announcement without the Lease lasts only as long as the probes are fresh.
+	aging := v.Own.Anticipating && v.Now.Sub(v.Network.Probe.End) >= fastProbeInterval
+	if aging || v.Network.probeDue(v.Now, node, since) {
 		return node
 	}
 	return ""
@@ -142,7 +148,8 @@ func (v *View) suspect(d Decision) (node string, since time.Time) {
 	case apiDown && v.Self.Candidate && !v.PeerReports.any(PeerReport.visiblyClaims):
 		return v.detector().lastActive()
 	}
-	if at := v.detector().holderSuspectedAt(); !at.IsZero() && v.Self.Candidate && !apiDown {
+	replaced := apiDown && v.PeerReports.find(v.Lease.Holder).Liveness.Lost()
+	if at := v.detector().holderSuspectedAt(); !at.IsZero() && v.Self.Candidate && !replaced {
 		return v.Lease.Holder, at
 	}
 	if at := v.Network.Silence.IsolatedSince; !at.IsZero() {

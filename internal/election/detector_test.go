@@ -53,7 +53,8 @@ func TestEarlyTakeoverRequiresDeadHolder(t *testing.T) {
 		"renewed while silent, then died":   {func(v *View) { v.PeerReports[0].Liveness.LostAt, v.Lease.ChangedAt = at(200), at(201) }, Acquire},
 		"unknown to gossip":                 {func(v *View) { v.PeerReports = nil }, None},
 		"seen only in an earlier epoch":     {func(v *View) { v.PeerReports[0].Claim.Epoch = 6 }, None},
-		"renewed after being declared dead": {func(v *View) { v.Lease.ChangedAt = at(501) }, None},
+		"a renewal was in flight":           {func(v *View) { v.Lease.ChangedAt = at(501) }, Acquire},
+		"renewed after being declared dead": {func(v *View) { v.PeerReports[0].Liveness = diedAt(at(-1001)) }, None},
 		"its node replies":                  {func(v *View) { v.Network.Probe.NodeReplied = true }, None},
 		"the VIP replies":                   {func(v *View) { v.Network.Probe.VIPReplied = true }, None},
 		"no reference host replies":         {func(v *View) { v.Network.Probe.HostsReplied = 0 }, None},
@@ -62,12 +63,14 @@ func TestEarlyTakeoverRequiresDeadHolder(t *testing.T) {
 			v.Network.Probe.HostsProbed, v.Network.Probe.HostsReplied = 0, 0
 			v.Now, v.Network.Probe.End = at(1500), at(1400)
 		}, Acquire},
-		"this process stalled": {func(v *View) { v.Own.Stalls.StalledAt = at(-9000) }, None},
-		"this process stalled and a renewal is missing": {func(v *View) {
+		"this process stalled": {func(v *View) { v.Own.Stalls.StalledAt = at(-9000) }, Acquire},
+		"it is damped too":     {func(v *View) { v.Own.Stalls.StalledAt, v.Own.Damping.Until = at(-9000), at(9000) }, None},
+		"it is damped too, and a renewal is missing": {func(v *View) {
+			v.Own.Damping.Until = at(9000)
 			v.Own.Stalls.StalledAt, v.Now, v.Network.Probe.End = at(-8000), at(1500), at(1400)
 		}, Acquire},
-		"this process stalled long ago": {func(v *View) { v.Own.Stalls.StalledAt = at(-9500) }, Acquire},
-		"a switch answers for it":       {func(v *View) { v.Network.Probe.Proxied = true }, Acquire},
+		"it is damped, and stalled long ago": {func(v *View) { v.Own.Stalls.StalledAt, v.Own.Damping.Until = at(-9500), at(9000) }, Acquire},
+		"a switch answers for it":            {func(v *View) { v.Network.Probe.Proxied = true }, Acquire},
 		"it answers ARP and renewed while silent": {func(v *View) {
 			v.Network.Probe.Proxied = true
 			v.PeerReports[0].Liveness.LostAt = at(200)
@@ -113,7 +116,7 @@ func TestProbeTarget(t *testing.T) {
 		}, "b"},
 		"not if it renewed while silent": {func(v *View) {
 			v.Network.Probe, v.PeerReports[0].Liveness = NetworkProbe{}, liveness.SilentSince(at(200))
-			v.Lease.ChangedAt = at(201)
+			v.Now, v.Lease.ChangedAt = at(1300), at(1201)
 		}, ""},
 		"without the API server, if it is silent": {func(v *View) {
 			v.Network.Probe, v.Contact.Failed = NetworkProbe{}, at(1)
@@ -161,8 +164,9 @@ func holder() View {
 	return v
 }
 
-func TestProvisionalTakeoverWaitsForLeaseUnlessGossipConfirmsDeath(t *testing.T) {
+func TestProvisionalTakeoverWithoutReferenceWaitsForGossipOrTheLease(t *testing.T) {
 	v := standby()
+	v.Network.Probe.HostsProbed, v.Network.Probe.HostsReplied = 0, 0
 	f := failureDetector{now: at(700), self: "a", lease: v.Lease, reports: v.PeerReports, network: v.Network, duration: duration}
 	if got := f.provisionalTakeoverAt(); !got.Equal(at(660)) {
 		t.Errorf("dead by gossip: takeover at %s, want the end of the probe", got)

@@ -33,6 +33,8 @@ type RoleChange struct {
 	// acquired it. It is zero for a handover and for other changes. Clients may have seen a shorter
 	// outage, because the kernel of a dead process keeps forwarding.
 	Gap time.Duration
+	// Evidence is zero unless the director takes over from a peer that gossip has lost.
+	Evidence Evidence
 }
 
 // Options configures an Elector. The callbacks, Now and Jitter are optional.

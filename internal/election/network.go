@@ -34,6 +34,8 @@ type NetworkProbe struct {
 	// HostsProbed and HostsReplied count the reference hosts: gateways, neighbors and directors
 	// other than Node that have replied in the past.
 	HostsProbed, HostsReplied int
+	// SilentPeers are the directors among them that did not reply, although another host did.
+	SilentPeers NodeSet
 }
 
 // isolated reports whether nothing replied, which means that this node has lost the network.
@@ -70,10 +72,13 @@ type Silence struct {
 	IsolatedSince time.Time
 }
 
-// record adds a result and reports whether it was used. It drops a probe that started before the
-// process last paused, because replies may have been missed.
+// record adds a result and reports whether it was used. A probe that started before the process last
+// paused needs a reply, because the whole node may have paused, and its requests must be recent.
 func (n *Network) record(p NetworkProbe, pausedAt time.Time) bool {
-	if !p.Start.After(n.Probe.Start) || !p.Start.After(pausedAt) {
+	answered := p.HostsReplied > 0 || p.NodeReplied
+	outlastsPause := answered && p.End.Sub(p.Start) < probeTTL
+	meaningful := outlastsPause || p.Start.After(pausedAt)
+	if !p.Start.After(n.Probe.Start) || !meaningful {
 		return false
 	}
 	s := &n.Silence
@@ -117,6 +122,14 @@ func (n *Network) downSince(now time.Time, r PeerReport, lostAt time.Time) time.
 		return time.Time{}
 	}
 	return later(s.NodeSince, lostAt)
+}
+
+// silentPeers returns the directors that went down together with the probed node, by a fresh probe.
+func (n *Network) silentPeers(now time.Time) NodeSet {
+	if n.Probe.nodeDown() && now.Before(n.Probe.End.Add(probeTTL)) {
+		return n.Probe.SilentPeers
+	}
+	return ""
 }
 
 // probeDue reports whether to probe a node that has been suspect since the given time.

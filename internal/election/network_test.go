@@ -78,8 +78,12 @@ func TestTrackerAccumulatesProbes(t *testing.T) {
 			},
 			Silence{Node: "c", NodeSince: at(260), VIPSince: at(100)},
 		},
-		"a probe from before a pause is ignored": {
-			func(b *tracker) { b.decide(at(0)); b.decide(at(151)); b.onNetworkProbe(at(160), silent(none, 100)) },
+		"an unanswered probe from before a pause is ignored": {
+			func(b *tracker) {
+				b.decide(at(0))
+				b.decide(at(151))
+				b.onNetworkProbe(at(160), NetworkProbe{Node: "b", Start: at(100), End: at(160)})
+			},
 			Silence{},
 		},
 		"a gap between probes restarts it": {
@@ -110,7 +114,7 @@ func TestTrackerAccumulatesProbes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := newTestTracker()
 			b.decide(at(90))
-			if name == "a probe from before a pause is ignored" {
+			if name == "an unanswered probe from before a pause is ignored" {
 				b = newTestTracker()
 			}
 			tc.apply(b)

@@ -74,33 +74,4 @@ func TestProbeConfirmsSilentPeerDead(t *testing.T) {
 	}
 }
 
-// A peer that falls silent repeatedly is losing packets.
-func TestPeerTrackerIgnoresRepeatedSilence(t *testing.T) {
-	var peers peerTracker
-	for _, step := range []struct {
-		name                  string
-		at                    int
-		silentAt, announcedAt int
-		want                  bool
-	}{
-		{"gossiping", 0, 0, 0, false},
-		{"silent", 200, 200, 0, true},
-		{"still silent", 250, 200, 0, true},
-		{"recovered", 300, 0, 290, false},
-		{"silent again", 500, 490, 290, false},
-		{"silent again, for long", 2285, 490, 290, false},
-		{"recovered, and silent within 2 s of the first recovery", 2289, 2289, 2100, false},
-		{"silent after that", 2600, 2590, 2400, true},
-	} {
-		w := PeerReport{Peer: Peer{Node: "b"}, LastSeen: at(step.announcedAt)}
-		if step.silentAt > 0 {
-			w.Liveness = liveness.SilentSince(at(step.silentAt))
-		}
-		peers.update("a", []PeerReport{w})
-		if got := peers.reports[0].Liveness.Lost(); got != step.want {
-			t.Errorf("%s: silent = %t, want %t", step.name, got, step.want)
-		}
-	}
-}
-
 func diedAt(at time.Time) liveness.Status { return liveness.Status{}.Died(at, liveness.GossipProbes) }

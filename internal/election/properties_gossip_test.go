@@ -165,8 +165,8 @@ func TestFrozenNodeYieldsOnResume(t *testing.T) {
 	})
 }
 
-// While its Lease is valid, the holder would ignore a provisional claim when it resumes. A standby whose
-// write is in flight announces only until the next gossip message.
+// While its Lease is valid, the holder ignores a provisional claim when it resumes. A standby that has
+// taken over announces only until the next gossip message.
 func TestFrozenNodeKeepsValidLeaseDuringOutage(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -184,7 +184,7 @@ func TestFrozenNodeKeepsValidLeaseDuringOutage(t *testing.T) {
 		for end := w.now.Add(2 * duration); w.now.Before(end); {
 			w.run(tick / 5)
 			for _, p := range holder.group.parts {
-				if p != holder && p.announces() && (!p.decision.Anticipated || w.now.After(noticed)) {
+				if p != holder && p.announces() && w.now.After(noticed) {
 					t.Fatalf("%s announces %s too, or instead of %s: %v", p.name, p.group.name, holder.name, w.state())
 				}
 			}

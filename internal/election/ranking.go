@@ -54,12 +54,15 @@ type ranking struct {
 	// apiAnswers means that the API server answered this director within the last lease duration.
 	apiAnswers bool
 	activeRack string
+	// silent are the peers whose nodes have not answered the latest probe. No director waits for them.
+	silent NodeSet
 }
 
 func (v *View) ranking() ranking {
 	s := v.Self
 	self := Peer{Node: s.Node, Candidacy: s.Candidacy, Held: s.Held, Rack: s.Rack}
-	return ranking{v.Group, self, v.Peers, v.PeerReports, v.Contact.answeredWithin(v.Now, v.LeaseDuration), s.ActiveRack}
+	apiAnswers := v.Contact.answeredWithin(v.Now, v.LeaseDuration)
+	return ranking{v.Group, self, v.Peers, v.PeerReports, apiAnswers, s.ActiveRack, v.Network.silentPeers(v.Now)}
 }
 
 // compare sorts the preferred director first: by penalty, then priority, then rack, then rendezvous hash.
@@ -132,7 +135,7 @@ func (r ranking) delay(lease Lease) time.Duration {
 // Lease expires, only a candidate in the holder's rack is worth the wait, because it has the connections.
 func (r ranking) headStarts(lease Lease) (dead, expired time.Duration) {
 	for _, p := range r.peers {
-		competes := p.Candidate && p.Node != lease.Holder && p.Node != r.self.Node
+		competes := p.Candidate && p.Node != lease.Holder && p.Node != r.self.Node && !r.silent.has(p.Node)
 		if !competes || !r.outranksSelf(p) || r.unavailable(p) || !r.reports.find(p.Node).canTakeOver() {
 			continue
 		}
@@ -151,7 +154,7 @@ func (r ranking) provisionalDelay() time.Duration {
 
 func (r ranking) delayBehind(competes func(Peer) bool) (delay time.Duration) {
 	for _, p := range r.peers {
-		if p.Node != r.self.Node && competes(p) && r.outranksSelf(p) {
+		if p.Node != r.self.Node && competes(p) && !r.silent.has(p.Node) && r.outranksSelf(p) {
 			delay += rankDelay
 		}
 	}

@@ -14,6 +14,9 @@ import (
 // timeout.
 func (n *node) request(timeout time.Duration, handle func() (answer func()), lost func()) {
 	w, start := n.w, n.starts
+	if w.refuses && n.disconnected {
+		timeout = time.Millisecond
+	}
 	deadline := w.now.Add(timeout)
 	answered := false
 	w.after(timeout, func() {
@@ -27,7 +30,7 @@ func (n *node) request(timeout time.Duration, handle func() (answer func()), los
 	if n.disconnected || w.rand.Float64() < w.loss {
 		return
 	}
-	w.after(w.delay(), func() {
+	w.after(w.requestDelay+w.delay(), func() {
 		answer := handle()
 		if n.disconnected || w.rand.Float64() < w.loss {
 			return

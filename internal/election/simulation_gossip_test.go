@@ -27,6 +27,8 @@ type l2Network struct {
 	loss                   float64
 	// noGateway means that the directors are the only hosts on the network.
 	noGateway bool
+	// deadReferences counts further reference hosts, which have stopped answering.
+	deadReferences int
 	// gossipCuts holds pairs that cannot exchange gossip, and linkCuts pairs that cannot exchange
 	// any frame.
 	gossipCuts, linkCuts map[[2]string]bool
@@ -187,11 +189,11 @@ func (p *participant) probeNetwork(d Decision) {
 		p.inProcess(start, func() {
 			p.probing = false
 			s := NetworkProbe{Node: d.Probe, Start: begun, End: w.now}
-			if pausedAt := p.host.pausedAt; pausedAt.After(begun) && p.host.resumedAt.Sub(pausedAt) > MaxDecisionAge {
-				// A stalled prober misses replies, so assume the most misleading result.
-				s.HostsProbed, s.HostsReplied = 1, 1
-			} else {
-				p.fillReplies(&s)
+			p.fillReplies(&s)
+			stalled := p.host.pausedAt.After(begun) && p.host.resumedAt.Sub(p.host.pausedAt) > MaxDecisionAge
+			if stalled && w.now.Sub(begun) >= probeTTL {
+				// The replies are outdated, so assume the most misleading ones.
+				s = NetworkProbe{Node: s.Node, Start: s.Start, End: s.End, HostsProbed: 1, HostsReplied: 1}
 			}
 			p.tracker.onNetworkProbe(w.now, s)
 			p.decide()
@@ -202,6 +204,8 @@ func (p *participant) probeNetwork(d Decision) {
 // fillReplies sets the probe's results from the state of the network.
 func (p *participant) fillReplies(s *NetworkProbe) {
 	w := p.w
+	var silent []string
+	s.HostsProbed = w.network.deadReferences
 	if !w.network.noGateway {
 		s.HostsProbed++
 		if !p.host.unplugged {
@@ -219,10 +223,15 @@ func (p *participant) fillReplies(s *NetworkProbe) {
 			s.HostsProbed++
 			if reachable {
 				s.HostsReplied++
+			} else {
+				silent = append(silent, m.name)
 			}
 		}
 		for _, q := range p.group.parts {
 			s.VIPReplied = s.VIPReplied || w.nodes[i] == q.node && reachable && q.announces()
 		}
+	}
+	if s.HostsReplied > 0 {
+		s.SilentPeers = NewNodeSet(silent)
 	}
 }

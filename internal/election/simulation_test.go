@@ -49,7 +49,10 @@ type world struct {
 	violation  string
 	loss       float64
 	maxLatency time.Duration
-	network    l2Network
+	// requestDelay is added on the way to the API server. refuses makes disconnected directors fail at once.
+	requestDelay time.Duration
+	refuses      bool
+	network      l2Network
 	// setting is the pool's LeaseDuration.
 	setting time.Duration
 }
@@ -90,6 +93,8 @@ type participant struct {
 	probing  bool
 
 	probingProcess bool
+	// activations counts its changes from standby to active.
+	activations int
 }
 
 func newWorld(seed uint64, nodes, groups int) *world {
@@ -297,6 +302,7 @@ func (p *participant) decide() {
 	begins := d.Announce && !p.decision.Announce
 	p.decision = d
 	if begins {
+		p.activations++
 		p.startAnnouncing(p.starts)
 	}
 	p.restored = Restored{Epoch: p.tracker.own.Epoch, Active: d.Announce && !d.Anticipated}

@@ -93,6 +93,9 @@ func (s *stepper) publishRole(now time.Time, d Decision) {
 		change.Gap = now.Sub(s.tracker.cache.lease.ChangedAt)
 	}
 	if d.Announce != s.active && s.options.OnRole != nil {
+		if d.Announce {
+			change.Evidence = s.tracker.evidence(now)
+		}
 		s.options.OnRole(change)
 	}
 	s.active = d.Announce

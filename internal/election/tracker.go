@@ -78,6 +78,7 @@ func (t *tracker) decide(now time.Time) Decision {
 	}
 	// This comes last, so that no later decision takes the director for one that was active.
 	d.Anticipated = v.anticipates(d)
+	own.Anticipating = d.Anticipated
 	d.Announce = d.Announce || d.Anticipated
 	return d
 }

@@ -94,6 +94,8 @@ type Preemption struct {
 type Own struct {
 	// Announcing is the outcome of the previous decision.
 	Announcing bool
+	// Anticipating is its Decision.Anticipated, which does not count as Announcing.
+	Anticipating bool
 	// Restored means that the checkpoint names this node as active, and no Lease was seen since.
 	Restored bool
 	// Epoch is the highest epoch of any Lease, checkpoint or own provisional claim.

@@ -32,7 +32,7 @@ const (
 	DefaultProbeInterval = 100 * time.Millisecond
 	minProbeInterval     = 50 * time.Millisecond
 	maxProbeInterval     = time.Second
-	// A director sends its state every activeInterval while it claims a group, and otherwise every
+	// A director sends its state every State.Heartbeat or activeInterval while it claims a group, and otherwise every
 	// idleInterval.
 	activeInterval = liveness.Tick
 	idleInterval   = 500 * time.Millisecond

@@ -22,11 +22,6 @@ const (
 	// maxMissed consecutive missing messages make a member silent. The last one may be half an
 	// interval late.
 	maxMissed = 3
-	// overdueLead is how long before its silence a member is overdue. It is the duration of an ARP probe.
-	overdueLead = 100 * time.Millisecond
-	// overduePause is how long after a late message a member is not overdue again. It bounds the probes
-	// that a lossy link or a busy peer causes.
-	overduePause = 2 * time.Second
 )
 
 // Member is another director that has been seen in gossip.
@@ -45,6 +40,11 @@ type Member struct {
 	// Liveness has the cause liveness.GossipProbes for a dead member, which stays listed until it returns
 	// or is no longer a peer. A member that has left has no claims.
 	Liveness liveness.Status
+	// Suspicion is Overdue or Silent while a member with claims misses heartbeats, and otherwise zero. Unlike
+	// Liveness, it makes no allowance for pauses of this process.
+	Suspicion liveness.Status
+	// Started distinguishes its processes, also within one pod.
+	Started int64
 }
 
 // View is a snapshot of the other members. It must not be modified.
@@ -92,9 +92,7 @@ type record struct {
 	// direct is its newest direct message, which arrived at lastSeen.
 	direct   stateMessage
 	lastSeen time.Time
-	// lateAt is when a message last arrived too late. See overduePause.
-	lateAt time.Time
-	health healthCache
+	health   healthCache
 	// acceptedAt is when its port last accepted a connection from ProcessExists.
 	acceptedAt time.Time
 
@@ -110,14 +108,6 @@ func (r *record) silentAt(resumedAt time.Time, minSilence time.Duration) time.Ti
 		return time.Time{}
 	}
 	return laterOf(r.lastSeen, resumedAt).Add(max(maxMissed*r.direct.Interval+r.direct.Interval/2, minSilence))
-}
-
-// overdueAt returns when the member becomes overdue without another message, or zero.
-func (r *record) overdueAt(resumedAt time.Time, minSilence time.Duration) time.Time {
-	if len(r.direct.Claims) == 0 || r.left || r.lastSeen.Before(r.lateAt.Add(overduePause)) {
-		return time.Time{}
-	}
-	return r.silentAt(resumedAt, minSilence).Add(-overdueLead)
 }
 
 // passed reports whether a deadline is set and has been reached.
@@ -140,8 +130,6 @@ func (r *record) status(now, resumedAt time.Time, minSilence time.Duration) live
 	status := liveness.Status{State: liveness.Alive}
 	if at := r.silentAt(resumedAt, minSilence); passed(at, now) {
 		status = liveness.SilentSince(at)
-	} else if passed(r.overdueAt(resumedAt, minSilence), now) {
-		status.State = liveness.Overdue
 	}
 	deadBeforePause := passed(r.diesAt(time.Time{}), now)
 	switch {
@@ -236,14 +224,11 @@ func (t *memberTable) applyState(m stateMessage, raw []byte, direct bool, now ti
 	if direct {
 		r.direct, r.lastSeen = m, now
 	}
-	late := direct && passed(before.overdueAt(time.Time{}, t.minSilence), now)
-	if late {
-		r.lateAt = now
-	}
+	late := direct && !before.suspicion(now, t.minSilence).Is(liveness.Unknown)
 	if m.Sequence.Started < r.newest.Sequence.Started || m.compare(r.newest) > 0 {
 		r.newest = m
 		r.raw = slices.Clone(raw)
-		r.left = m.Leaving
+		r.left = m.Sequence.Leaving
 	}
 	recovered := late || direct && passed(before.silentAt(time.Time{}, t.minSilence), now)
 	changed := recovered || before.newest.Sequence.Number == 0 || !before.newest.equal(r.newest.State) ||
@@ -266,7 +251,8 @@ func (t *memberTable) retain(nodes map[string]bool) (forgot bool) {
 func (t *memberTable) nextSilence(now, resumedAt time.Time) time.Time {
 	var next time.Time
 	for _, r := range t.records {
-		for _, at := range [...]time.Time{r.overdueAt(resumedAt, t.minSilence), r.silentAt(resumedAt, t.minSilence)} {
+		overdue, silent := r.suspectedAt(t.minSilence)
+		for _, at := range [...]time.Time{overdue, silent, r.silentAt(resumedAt, t.minSilence)} {
 			if !r.left && at.After(now) && (next.IsZero() || at.Before(next)) {
 				next = at
 			}
@@ -314,6 +300,7 @@ func (t *memberTable) list(now, resumedAt time.Time) []Member {
 		m := Member{
 			Node: node, Addr: r.addr.Addr(), State: r.newest.State, Relayed: r.relayed(),
 			LastSeen: r.lastSeen, DirectClaims: r.direct.Claims, Liveness: r.status(now, resumedAt, t.minSilence),
+			Suspicion: r.suspicion(now, t.minSilence), Started: r.direct.Sequence.Started,
 		}
 		if r.left {
 			m.State.Claims, m.DirectClaims = nil, nil

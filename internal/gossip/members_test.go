@@ -179,7 +179,7 @@ func TestMissingMessagesCauseSilence(t *testing.T) {
 	b.applyState(idle, nil, true, after(3*time.Second))
 	expect(4*time.Second, "idle interval", -1)
 	last := stateOf(1, 4)
-	last.Leaving = true
+	last.Sequence.Leaving = true
 	b.applyState(last, nil, true, after(5*time.Second))
 	expect(time.Hour, "left", -1)
 
@@ -202,7 +202,7 @@ func TestMemberThatLeftIsNotDead(t *testing.T) {
 	b.markJoined("lb-2", peerAddr)
 	b.applyState(stateOf(1, 1), nil, true, noon)
 	last := stateOf(1, 2)
-	last.Leaving = true
+	last.Sequence.Leaving = true
 	b.applyState(last, nil, true, noon)
 	b.markDown("lb-2", noon)
 	b.applyState(stateOf(1, 1), nil, true, noon) // delayed in transit
@@ -258,23 +258,28 @@ func TestMembersAreBounded(t *testing.T) {
 	}
 }
 
-func TestLossyMemberIsRarelyOverdue(t *testing.T) {
-	b := newMemberTable("lb-1", 0)
-	b.markJoined("lb-2", peerAddr)
-	overdue := 0
-	for i := range 50 {
-		// Every second message is lost.
-		at := after(time.Duration(i) * 2 * activeInterval)
-		b.applyState(stateOf(1, uint64(i+1)), nil, true, at)
-		late := at.Add(75 * time.Millisecond)
-		if b.list(late, time.Time{})[0].Liveness.Is(liveness.Overdue) {
-			overdue++
+func TestSuspicionDependsOnlyOnTheLastHeartbeat(t *testing.T) {
+	const ms = time.Millisecond
+	for _, tc := range []struct{ heartbeat, overdue, silent time.Duration }{
+		{0, 75 * ms, 175 * ms}, {10 * ms, 15 * ms, 25 * ms}, {50 * ms, 75 * ms, 125 * ms}, {time.Second, 2400 * ms, 2500 * ms},
+	} {
+		b := newMemberTable("lb-1", 0)
+		b.markJoined("lb-2", peerAddr)
+		for i := range 3 {
+			at, m := after(time.Duration(i)*tc.silent), stateOf(1, uint64(i+1))
+			m.Heartbeat = tc.heartbeat
+			b.applyState(m, nil, true, at)
+			for age, want := range map[time.Duration]liveness.State{
+				tc.overdue - 1: liveness.Alive, tc.overdue: liveness.Overdue, tc.silent - 1: liveness.Overdue, tc.silent: liveness.Silent,
+			} {
+				resumed := at.Add(age)
+				if got := b.list(resumed, resumed)[0].Suspected().State; got != want {
+					t.Errorf("heartbeat %s: state %d after %s, want %d", tc.heartbeat, got, age, want)
+				}
+			}
+			if b.anyLate(at.Add(activeInterval)) || !b.anyLate(at.Add(75*ms)) {
+				t.Fatal("probes must resume exactly when a message is late")
+			}
 		}
-		if b.anyLate(at.Add(activeInterval)) || !b.anyLate(late) {
-			t.Fatal("probes must resume exactly when a message is late")
-		}
-	}
-	if overdue != 3 {
-		t.Errorf("the member was overdue %d times in 5 s, want 3", overdue)
 	}
 }

@@ -29,6 +29,9 @@ type State struct {
 	APIReachable bool
 	// Claims lists the groups that it announces, sorted and unique.
 	Claims []Claim
+	// Heartbeat is the pool's heartbeatInterval in whole milliseconds, or 0. Peers judge the director's silence by
+	// this value instead of their own, so that the setting can change while directors disagree about it.
+	Heartbeat time.Duration
 	// Retractions counts how often its process announced a group and then did not get the Lease. The
 	// holder must announce again after each.
 	Retractions uint64
@@ -90,7 +93,7 @@ func (s State) equal(t State) bool {
 	return s.Node == t.Node && s.Instance == t.Instance && s.MAC == t.MAC && s.Candidacy == t.Candidacy &&
 		s.APIReachable == t.APIReachable && slices.Equal(s.Claims, t.Claims) && s.Retractions == t.Retractions &&
 		(s.Directors == nil) == (t.Directors == nil) && slices.Equal(s.Directors, t.Directors) && slices.Equal(s.Reaches, t.Reaches) &&
-		s.Servers.equal(t.Servers)
+		s.Servers.equal(t.Servers) && s.Heartbeat == t.Heartbeat
 }
 
 func (s Servers) equal(t Servers) bool {
@@ -123,6 +126,8 @@ type sequence struct {
 	// counts its messages since then.
 	Started int64
 	Number  uint64
+	// Leaving marks the final state message of a graceful shutdown.
+	Leaving bool
 }
 
 // stateMessage is a State on the wire.
@@ -131,8 +136,6 @@ type stateMessage struct {
 	Sequence sequence
 	// Interval is when to expect the next message.
 	Interval time.Duration
-	// Leaving marks the final message of a graceful shutdown.
-	Leaving bool
 }
 
 func (m stateMessage) compare(n stateMessage) int {
@@ -168,6 +171,7 @@ const (
 	fieldUnserved    protowire.Number = 16 // 4 bytes each, as in the next two
 	fieldSilent      protowire.Number = 17
 	fieldAnswering   protowire.Number = 18
+	fieldHeartbeat   protowire.Number = 19 // milliseconds
 	claimGroup       protowire.Number = 1
 	claimEpoch       protowire.Number = 2
 	claimFlags       protowire.Number = 3
@@ -184,10 +188,11 @@ func encodeState(m stateMessage) ([]byte, error) {
 	buf = appendNumber(buf, fieldStarted, uint64(m.Sequence.Started))
 	buf = appendNumber(buf, fieldNumber, m.Sequence.Number)
 	buf = appendNumber(buf, fieldInterval, uint64(m.Interval.Milliseconds()))
-	buf = appendNumber(buf, fieldFlags, packFlags(m.Candidate, m.Impaired, m.Cordoned, m.Cold, m.APIReachable, m.Leaving, m.Excluded))
+	buf = appendNumber(buf, fieldFlags, packFlags(m.Candidate, m.Impaired, m.Cordoned, m.Cold, m.APIReachable, m.Sequence.Leaving, m.Excluded))
 	buf = appendNumber(buf, fieldPriority, protowire.EncodeZigZag(int64(m.Priority)))
 	buf = appendString(buf, fieldMAC, m.MAC)
 	buf = appendNumber(buf, fieldRetractions, m.Retractions)
+	buf = appendNumber(buf, fieldHeartbeat, uint64(m.Heartbeat.Milliseconds()))
 	for _, claim := range m.Claims {
 		inner := appendNumber(nil, claimGroup, uint64(claim.Group))
 		inner = appendNumber(inner, claimEpoch, uint64(claim.Epoch))
@@ -279,7 +284,7 @@ func decodeState(buf []byte) (stateMessage, error) {
 		case fieldInterval:
 			m.Interval, err = v.milliseconds()
 		case fieldFlags:
-			err = v.flags(&m.Candidate, &m.Impaired, &m.Cordoned, &m.Cold, &m.APIReachable, &m.Leaving, &m.Excluded)
+			err = v.flags(&m.Candidate, &m.Impaired, &m.Cordoned, &m.Cold, &m.APIReachable, &m.Sequence.Leaving, &m.Excluded)
 		case fieldPriority:
 			m.Priority, err = v.zigzag()
 		case fieldMAC:
@@ -288,6 +293,8 @@ func decodeState(buf []byte) (stateMessage, error) {
 			var claim Claim
 			claim, err = v.claim()
 			m.Claims = append(m.Claims, claim)
+		case fieldHeartbeat:
+			m.Heartbeat, err = v.milliseconds()
 		case fieldRetractions:
 			m.Retractions, err = v.number(math.MaxUint64)
 		case fieldDirectors:

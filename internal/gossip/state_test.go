@@ -58,8 +58,11 @@ func messages() *rapid.Generator[stateMessage] {
 				},
 				APIReachable: rapid.Bool().Draw(t, "api"),
 			},
-			Sequence: sequence{Started: rapid.Int64Min(1).Draw(t, "started"), Number: rapid.Uint64Min(1).Draw(t, "number")},
-			Interval: time.Duration(rapid.IntRange(1, 5000).Draw(t, "every")) * time.Millisecond, Leaving: rapid.Bool().Draw(t, "leaving"),
+			Sequence: sequence{
+				Started: rapid.Int64Min(1).Draw(t, "started"), Number: rapid.Uint64Min(1).Draw(t, "number"),
+				Leaving: rapid.Bool().Draw(t, "leaving"),
+			},
+			Interval: time.Duration(rapid.IntRange(1, 5000).Draw(t, "every")) * time.Millisecond,
 		}
 		for group := range MaxGroups {
 			if rapid.Bool().Draw(t, "claims") {
@@ -88,7 +91,7 @@ func TestLargestStateFitsPacket(t *testing.T) {
 				Candidate: true, Impaired: true, Cordoned: true, Cold: true, Excluded: true, Priority: math.MinInt32,
 			}, APIReachable: true,
 		},
-		Sequence: sequence{Started: math.MaxInt64, Number: math.MaxUint64}, Interval: maxInterval, Leaving: true,
+		Sequence: sequence{Started: math.MaxInt64, Number: math.MaxUint64, Leaving: true}, Interval: maxInterval,
 	}
 	for group := range MaxGroups {
 		m.Claims = append(m.Claims, Claim{Group: group, Epoch: math.MaxInt64, Confirmed: true, Yielding: true})
@@ -109,6 +112,7 @@ func TestLargestStateFitsPacket(t *testing.T) {
 func TestReachesRoundTrip(t *testing.T) {
 	want := example()
 	want.Retractions = 3
+	want.Heartbeat = 10 * time.Millisecond
 	want.Reaches = []Reach{{MAC: MAC{1}}, {MAC: MAC{2}, Drops: true}}
 	encoded, err := encodeState(want)
 	if err != nil {

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -33,7 +34,8 @@ func (g *Gossip) Observe(now, resumedAt time.Time) {
 	}
 	g.mu.Unlock()
 	g.view.Store(&view)
-	if changed || !slices.EqualFunc(view.Members, before.Members, func(a, b Member) bool { return a.Liveness == b.Liveness }) {
+	same := func(a, b Member) bool { return a.Liveness == b.Liveness && a.Suspicion == b.Suspicion }
+	if changed || !slices.EqualFunc(view.Members, before.Members, same) {
 		g.cfg.Changed()
 	}
 }
@@ -67,7 +69,7 @@ func (g *Gossip) Send(now time.Time) (next liveness.Schedule) {
 }
 
 // beats reports whether the member's next message is due within a tick.
-func (m Member) beats() bool { return len(m.DirectClaims) > 0 && m.Liveness.Is(liveness.Alive) }
+func (m Member) beats() bool { return len(m.DirectClaims) > 0 && m.Suspected().Is(liveness.Alive) }
 
 // claims reports whether this director is active for a group. g.mu must be held.
 func (g *Gossip) claims() bool { return g.state != nil && len(g.state.Claims) > 0 }
@@ -106,16 +108,17 @@ func (g *Gossip) dueMessages(now time.Time) (messages [][]byte) {
 		return nil
 	}
 	s.urgent = false
-	s.nextTick = now.Add(activeInterval / 2)
+	tick := min(g.interval(), activeInterval)
+	s.nextTick = now.Add(tick / 2)
 	if g.claims() {
-		wait := wakeup.NextTick(activeInterval)
+		wait := wakeup.NextTick(tick)
 		if wait <= tickSlack {
-			wait += activeInterval
+			wait += tick
 		}
 		s.nextTick = g.cfg.Now().Add(wait - tickSlack)
 	}
 	// The next tick would be too late.
-	if g.state != nil && (s.repeats > 0 || now.Sub(s.stateAt) >= g.interval()-activeInterval) {
+	if g.state != nil && (s.repeats > 0 || now.Sub(s.stateAt) >= g.interval()-tick) {
 		s.repeats = max(s.repeats-1, 0)
 		s.stateAt = now
 		if message := g.stateMessage(false); message != nil {
@@ -127,7 +130,7 @@ func (g *Gossip) dueMessages(now time.Time) (messages [][]byte) {
 
 func (g *Gossip) interval() time.Duration {
 	if g.claims() {
-		return activeInterval
+		return cmp.Or(g.state.Heartbeat, activeInterval)
 	}
 	return idleInterval
 }
@@ -136,7 +139,7 @@ func (g *Gossip) interval() time.Duration {
 func (g *Gossip) stateMessage(leaving bool) []byte {
 	g.number++
 	buf, err := encodeState(stateMessage{
-		State: *g.state, Sequence: sequence{Started: g.started, Number: g.number}, Interval: g.interval(), Leaving: leaving,
+		State: *g.state, Sequence: sequence{Started: g.started, Number: g.number, Leaving: leaving}, Interval: g.interval(),
 	})
 	if err != nil {
 		g.warnings.warn("Failed to encode this director's gossip state", "error", err)

@@ -17,7 +17,7 @@ import (
 )
 
 // follower runs a loop without sockets, whose peer has just sent a heartbeat. pause advances its clock.
-func follower(t *testing.T) (status func() liveness.Status, pause func(time.Duration)) {
+func follower(t *testing.T) (status func() Member, pause func(time.Duration)) {
 	t.Helper()
 	var skipped atomic.Int64
 	now := func() time.Time { return time.Now().Add(time.Duration(skipped.Load())) }
@@ -33,9 +33,9 @@ func follower(t *testing.T) (status func() liveness.Status, pause func(time.Dura
 	g.receive(buf, true)
 	go (&liveness.Loop{Now: now, Gossip: g, Wake: g.cfg.Wake}).Run(t.Context())
 	synctest.Wait()
-	status = func() liveness.Status {
+	status = func() Member {
 		synctest.Wait()
-		return g.View().Members[0].Liveness
+		return g.View().Members[0]
 	}
 	return status, func(d time.Duration) { skipped.Add(int64(d)) }
 }
@@ -47,7 +47,7 @@ func TestSilenceIsDetectedOnTime(t *testing.T) {
 		want := map[time.Duration]liveness.State{74: liveness.Alive, 75: liveness.Overdue, 174: liveness.Overdue, 175: liveness.Silent}
 		for _, ms := range slices.Sorted(maps.Keys(want)) {
 			time.Sleep(time.Until(start.Add(ms * time.Millisecond)))
-			if got := status().State; got != want[ms] {
+			if got := status().Suspected().State; got != want[ms] {
 				t.Errorf("state %d after %d ms, want %d", got, ms, want[ms])
 			}
 		}
@@ -59,11 +59,11 @@ func TestStallDoesNotMakeMembersSilent(t *testing.T) {
 		status, pause := follower(t)
 		pause(time.Minute)
 		time.Sleep(170 * time.Millisecond)
-		if status().Lost() {
+		if status().Liveness.Lost() {
 			t.Error("the stall counted as the member's silence")
 		}
 		time.Sleep(60 * time.Millisecond)
-		if !status().Lost() {
+		if !status().Liveness.Lost() {
 			t.Error("the silence after the stall did not count")
 		}
 	})

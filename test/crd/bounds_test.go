@@ -183,11 +183,13 @@ func durations() []rule {
 		// This overflows time.Duration, whose maximum is about 292 years.
 		rules = append(rules, rule{at: at, message: "", accepts: patches(format, "5s"), rejects: patches(format, "999999999h")})
 	}
-	// probeInterval needs its own examples, because its maximum is 1s.
-	probe := `{spec: {gossip: {probeInterval: "%s"}}}`
-	rules = append(rules, rule{
-		at: "DirectorPool.spec.gossip.probeInterval", message: "should match",
-		accepts: patches(probe, "100ms", "0.25s"), rejects: patches(probe, invalid...),
-	})
+	// These need their own examples, because their maximum is 1s.
+	for _, field := range []string{"probeInterval", "heartbeatInterval"} {
+		format := `{spec: {gossip: {` + field + `: "%s"}}}`
+		rules = append(rules, rule{
+			at: "DirectorPool.spec.gossip." + field, message: "should match",
+			accepts: patches(format, "100ms", "0.25s"), rejects: patches(format, invalid...),
+		})
+	}
 	return rules
 }

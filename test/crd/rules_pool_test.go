@@ -57,6 +57,11 @@ func directorPoolRules() []rule {
 			rejects: patches(`{spec: {gossip: {probeInterval: "%s"}}}`, "0s", "49ms", "1001ms"),
 		},
 		{
+			at: "DirectorPool.spec.gossip.heartbeatInterval", message: "must be from 10ms to 1s",
+			accepts: patches(`{spec: {gossip: {heartbeatInterval: "%s"}}}`, "10ms", "0.05s", "1s"),
+			rejects: patches(`{spec: {gossip: {heartbeatInterval: "%s"}}}`, "0s", "9ms", "1001ms"),
+		},
+		{
 			at: "DirectorPool.spec.election.leaseDuration", message: "must be whole seconds (no fraction, no ms), from 2s to 60s",
 			accepts: patches(`{spec: {election: {leaseDuration: "%s"}}}`, "2s", "3s", "1m"),
 			rejects: patches(`{spec: {election: {leaseDuration: "%s"}}}`, "1s", "2.5s", "3000ms", "61s"),

@@ -141,7 +141,14 @@ func poolItems(f *Facts, in *Installation) []checklistItem {
 		{
 			"pool.gossip.probeInterval", "a pause of 0.15 s causes a failover; raise it if your virtual machines pause",
 			pools(func(p *v1alpha1.DirectorPool) bool {
-				return isVirtual && p.Spec.Gossip.ProbeInterval.Duration <= defaultProbeInterval
+				return isVirtual && p.Spec.Gossip.HeartbeatInterval.Duration == 0 && p.Spec.Gossip.ProbeInterval.Duration <= defaultProbeInterval
+			}),
+		},
+		{
+			"pool.gossip.heartbeatInterval", "a pause of 1.5 intervals causes a failover; unset it if your virtual machines pause",
+			pools(func(p *v1alpha1.DirectorPool) bool {
+				interval := p.Spec.Gossip.HeartbeatInterval.Duration
+				return isVirtual && interval > 0 && interval <= defaultProbeInterval
 			}),
 		},
 		{

@@ -44,6 +44,7 @@ type Facts struct {
 	// Tables and Capacities have the running directors that have responded.
 	Tables     []ConnectionTable
 	Capacities map[cluster.Reporter]live.Capacity
+	Directors  []v1alpha1.Director
 }
 
 // ControlPlane holds the facts about a VIP for the API servers. It is empty if none is known.

@@ -13,9 +13,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
@@ -23,6 +25,7 @@ import (
 // Network finds the owners of addresses on one link.
 type Network interface {
 	Probe(ctx context.Context, targets []netip.Addr) (neighbor.Result, error)
+	Confirm(ctx context.Context, targets []netip.Addr, suspicion neighbor.Suspicion) (neighbor.Result, error)
 }
 
 // Config configures a Prober.
@@ -33,6 +36,8 @@ type Config struct {
 	Representative func(group int) netip.Addr
 	// Plans yields the plans, whose real servers can be reference hosts.
 	Plans func() iter.Seq2[uint64, plan.Desired]
+	// Workers returns the addresses of the nodes outside the pool, which can be reference hosts too. It may be nil.
+	Workers func() []netip.Addr
 	// Ping is ping.Probe, or nil.
 	Ping func(ctx context.Context, index int, targets []netip.Addr) map[netip.Addr]bool
 	// Report passes a result to a group's elector.
@@ -166,16 +171,15 @@ func (p *Prober) probe(ctx context.Context, network Network, node string) (map[i
 	if len(targets) == 0 {
 		return nil, nil
 	}
-	proof := p.demandProof(ctx, peer, references)
-	found, err := network.Probe(ctx, targets)
+	found, proof, err := p.exchange(ctx, network, peer, targets, references)
 	if err != nil {
 		return nil, err
 	}
 	p.recordAnswers(found)
-	unresponsive, witnesses := proof()
-	proxied := p.discardProxyAnswers(found, node, unresponsive)
+	silentPeers := p.silentPeers(found, references)
+	proxied := p.discardProxyAnswers(found, node, proof.unresponsive)
 	if proxied {
-		references = witnesses
+		references = proof.witnesses
 	}
 	results := map[int]election.NetworkProbe{}
 	view := p.env.View()
@@ -186,10 +190,46 @@ func (p *Prober) probe(ctx context.Context, network Network, node string) (map[i
 		results[number] = election.NetworkProbe{
 			Node: node, Start: p.env.Clock.FromBoot(found.Begun), End: p.env.Clock.FromBoot(found.Ended),
 			NodeReplied: countAnswered(found, addresses) > 0 || remoteReplied.Load(), VIPReplied: set.AnyRunning(found.Answers[vip], includeLost),
-			HostsProbed: len(references), HostsReplied: countAnswered(found, references), Proxied: proxied,
+			HostsProbed: len(references), HostsReplied: countAnswered(found, references), Proxied: proxied, SilentPeers: silentPeers,
 		}
 	}
 	return results, nil
+}
+
+// exchange sends the requests of a probe. Answers above ARP are not queued during a pause of this process, so a
+// probe that needs them must be free of pauses.
+func (p *Prober) exchange(
+	ctx context.Context, network Network, peer peers.Peer, targets, references []netip.Addr,
+) (neighbor.Result, proof, error) {
+	if m, _ := p.env.Peers().Gossip.Member(peer.Node); m.Suspected().Is(liveness.Overdue, liveness.Silent) && !peer.OtherRack {
+		suspicion := neighbor.Suspicion{Suspect: peer.Addresses(), References: references, Timeout: m.State.ProbeTime()}
+		found, err := network.Confirm(ctx, targets, suspicion)
+		return found, proof{}, err
+	}
+	awaitProof := p.demandProof(ctx, peer, references)
+	found, err := network.Probe(ctx, targets)
+	if err != nil {
+		return found, proof{}, err
+	}
+	return found, awaitProof(), nil
+}
+
+// silentPeers returns the directors that are among the references and have not answered, if another reference has.
+func (p *Prober) silentPeers(found neighbor.Result, references []netip.Addr) election.NodeSet {
+	var nodes []string
+	connected := countAnswered(found, references) > 0
+	for _, peer := range p.env.Peers().List {
+		if connected && slices.Contains(references, peer.Address) && len(found.Answers[peer.Address]) == 0 {
+			nodes = append(nodes, peer.Node)
+		}
+	}
+	return election.NewNodeSet(nodes)
+}
+
+// Evidence reports whether a probe of a director would have a reference host, and whether that director has answered above ARP.
+func (p *Prober) Evidence(node string) (hasReference, proven bool) {
+	peer := p.env.Peers().ByNode(node)
+	return len(p.responsiveReferences(peer.Addresses())) > 0, peer.OtherRack || p.isProven(peer.Address)
 }
 
 func countAnswered(found neighbor.Result, addrs []netip.Addr) int {

@@ -62,6 +62,10 @@ func (f *fixture) Probe(_ context.Context, targets []netip.Addr) (neighbor.Resul
 	return found, f.err
 }
 
+func (f *fixture) Confirm(ctx context.Context, targets []netip.Addr, _ neighbor.Suspicion) (neighbor.Result, error) {
+	return f.Probe(ctx, targets)
+}
+
 func (f *fixture) setAnswers(a answers) {
 	f.networkMu.Lock()
 	defer f.networkMu.Unlock()
@@ -114,7 +118,7 @@ func TestProbeResult(t *testing.T) {
 		want    election.NetworkProbe
 	}{
 		"no answer":                        {nil, election.NetworkProbe{}},
-		"reference hosts":                  {answers{gateway: {otherMAC}, server: {otherMAC}}, election.NetworkProbe{HostsReplied: 2}},
+		"reference hosts":                  {answers{gateway: {otherMAC}, server: {otherMAC}}, election.NetworkProbe{HostsReplied: 2, SilentPeers: "lb-3"}},
 		"the node":                         {answers{addrOf2: {macOf2}}, election.NetworkProbe{NodeReplied: true}},
 		"the node by IPv6":                 {answers{addr6Of2: {macOf2}}, election.NetworkProbe{NodeReplied: true}},
 		"VIP from a live peer":             {answers{vip: {otherMAC, macOf3}}, election.NetworkProbe{VIPReplied: true}},
@@ -161,7 +165,7 @@ func TestOnlyRecentlyResponsiveHostsAreReferences(t *testing.T) {
 		}
 		statetest.Advance(10 * time.Millisecond)
 		// Pods and hosts on other networks are not candidates.
-		if hosts := []netip.Addr{gateway, addrOf2, addrOf3, server}; !slices.Equal(f.targets, hosts) {
+		if hosts := []netip.Addr{gateway, addrOf2, server, addrOf3}; !slices.Equal(f.targets, hosts) {
 			t.Errorf("probed %v, want %v", f.targets, hosts)
 		}
 		want("at first", nil, gateway)
@@ -225,5 +229,22 @@ func TestOneProbeCoversAllGroupsOfANode(t *testing.T) {
 	f.answers = answers{statetest.VIP(1, 2): {macOf3}}
 	if got, err := f.probe(t.Context(), f, "lb-2"); err != nil || len(got) != 2 || got[0].VIPReplied || !got[1].VIPReplied {
 		t.Errorf("probe() = %+v, %v", got, err)
+	}
+}
+
+func TestNodesAreReferencesBesideManyGateways(t *testing.T) {
+	f := newFixture()
+	f.answers = answers{}
+	var hosts []netip.Addr
+	for addr := statetest.Host(20); len(hosts) < 40; addr = addr.Next() {
+		hosts = append(hosts, addr)
+		f.answers[addr] = []ethernet.MAC{otherMAC}
+	}
+	f.env.Update(func(v *state.View) { v.Host.Facts.Gateways = hosts[:10] })
+	f.cfg.Workers = func() []netip.Addr { return append(hosts[10:], netip.MustParseAddr("10.0.0.7")) }
+	f.probeReferences(t.Context(), f)
+	want := []netip.Addr{hosts[0], hosts[10], hosts[1], hosts[20], hosts[2], hosts[30]}
+	if got := f.responsiveReferences(nil); !slices.Equal(got, want) {
+		t.Errorf("references = %v, want %v", got, want)
 	}
 }

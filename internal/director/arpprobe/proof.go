@@ -62,21 +62,28 @@ func (p *Prober) isProven(host netip.Addr) bool {
 	return p.proven[host]
 }
 
-// demandProof probes a peer above ARP, until ctx ends. Call the result after an ARP probe. It reports whether the
-// peer's silence outweighs ARP, and the reference hosts that have answered meanwhile.
-func (p *Prober) demandProof(ctx context.Context, peer peers.Peer, references []netip.Addr) func() (bool, []netip.Addr) {
+// proof is the result of a probe above ARP.
+type proof struct {
+	// unresponsive means that the peer's silence outweighs ARP.
+	unresponsive bool
+	// witnesses are the reference hosts that have answered meanwhile.
+	witnesses []netip.Addr
+}
+
+// demandProof probes a peer above ARP, until ctx ends. Call the result after an ARP probe.
+func (p *Prober) demandProof(ctx context.Context, peer peers.Peer, references []netip.Addr) func() proof {
 	if m, _ := p.env.Peers().Gossip.Member(peer.Node); !m.Liveness.Is(liveness.Dead) || !p.isProven(peer.Address) {
-		return func() (bool, []netip.Addr) { return false, nil }
+		return func() proof { return proof{} }
 	}
 	connected := p.connect(ctx, peer)
 	done := make(chan map[netip.Addr]bool, 1)
 	go func() { done <- p.ping(ctx, append(peer.Addresses(), references...)) }()
-	return func() (bool, []netip.Addr) {
+	return func() proof {
 		replied := <-done
 		witnesses := slices.DeleteFunc(slices.Clone(references), func(host netip.Addr) bool { return !replied[host] })
 		cutOff := len(witnesses) == 0 && slices.ContainsFunc(references, p.isProven)
 		alive := connected.Load() || replied[peer.Address] || replied[peer.IPv6Address]
-		return !alive && !cutOff, witnesses
+		return proof{!alive && !cutOff, witnesses}
 	}
 }
 

@@ -24,6 +24,8 @@ const (
 	maxReferences = 6
 	// maxCandidates is how many hosts of each kind are tracked.
 	maxCandidates = 10
+	// maxWorkers replaces it for nodes, which every cluster has, because switches limit the rate of ARP.
+	maxWorkers = 3
 )
 
 // reference is a host on the link whose answer shows that this director is not isolated.
@@ -106,28 +108,46 @@ func (p *Prober) probeReferences(ctx context.Context, network Network) bool {
 	return err == nil
 }
 
-// candidates lists the known hosts on the link: gateways, then directors, then real servers.
+// candidates lists the known hosts on the link. Gateways, directors, real servers and nodes alternate,
+// because hosts of one kind tend to fail together.
 func (p *Prober) candidates() []netip.Addr {
 	view := p.env.View()
 	own := p.env.WithoutVIPs(view.Link(p.cfg.Interface).Addresses)
-	var directors, hosts []netip.Addr
+	onLink := func(all []netip.Addr) []netip.Addr {
+		return slices.DeleteFunc(slices.Clone(all), func(addr netip.Addr) bool {
+			return !isNeighbor(own, addr) || slices.Contains(view.Pool.Gateways, addr)
+		})
+	}
+	var directors, workers, hosts []netip.Addr
 	for _, peer := range p.env.Peers().List {
 		directors = append(directors, peer.Address)
 	}
-	for _, kind := range [][]netip.Addr{view.Host.Facts.Gateways, directors, realServers(p.cfg.Plans(), own)} {
-		limit := len(hosts) + maxCandidates
-		for _, addr := range kind {
-			if len(hosts) < limit && isNeighbor(own, addr) && !slices.Contains(view.Pool.Gateways, addr) && !slices.Contains(hosts, addr) {
-				hosts = append(hosts, addr)
+	if p.cfg.Workers != nil {
+		workers = spread(slices.DeleteFunc(onLink(p.cfg.Workers()), p.env.IsVIP), maxWorkers)
+	}
+	kinds := [][]netip.Addr{onLink(view.Host.Facts.Gateways), onLink(directors), onLink(realServers(p.cfg.Plans(), own)), workers}
+	for i := range maxCandidates {
+		for _, kind := range kinds {
+			if i < len(kind) && !slices.Contains(hosts, kind[i]) {
+				hosts = append(hosts, kind[i])
 			}
 		}
 	}
 	return hosts
 }
 
+// spread picks addresses that are far apart, because adjacent ones often share a rack.
+func spread(all []netip.Addr, limit int) []netip.Addr {
+	slices.SortFunc(all, netip.Addr.Compare)
+	picked := make([]netip.Addr, min(len(all), limit))
+	for i := range picked {
+		picked[i] = all[i*len(all)/len(picked)]
+	}
+	return picked
+}
+
 // realServers returns sorted real servers on the link. It omits pods, since a pod on this node
-// answers even if the link is isolated. It stops reading plans once it has enough, allowing for
-// gateways and directors among them.
+// answers even if the link is isolated. It stops reading plans once it has enough.
 func realServers(plans iter.Seq2[uint64, plan.Desired], own []netip.Prefix) []netip.Addr {
 	hosts := map[netip.Addr]struct{}{}
 	for _, desired := range plans {

@@ -17,6 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
@@ -58,6 +59,8 @@ type Relay struct {
 	// down holds the nodes that stopped answering. Their connections are lost, and clients get a
 	// reset.
 	down map[string]bool
+	// suspended holds those of them that Suspend added, as gossip knew them then.
+	suspended map[string]gossip.Member
 	// unprobed holds the nodes not probed since a role change. The kernel's first answer for them
 	// may be stale.
 	unprobed map[string]bool
@@ -93,7 +96,7 @@ type relayTarget struct {
 func NewRelay(env *state.Env, k RelayKernel, worker Worker, schedulers func() programmer.Schedulers, planned func() bool) *Relay {
 	return &Relay{
 		env: env, kernel: k, worker: worker, schedulers: schedulers, planned: planned,
-		down: map[string]bool{}, unprobed: map[string]bool{}, vips: map[netip.Addr]struct{}{},
+		down: map[string]bool{}, suspended: map[string]gossip.Member{}, unprobed: map[string]bool{}, vips: map[netip.Addr]struct{}{},
 	}
 }
 
@@ -134,6 +137,30 @@ func (r *Relay) MarkDown(node string) {
 	defer r.mu.Unlock()
 	if node != "" {
 		r.down[node] = true
+	}
+}
+
+// Suspend is MarkDown for a node that may only be paused. It also ends when gossip hears the same process again.
+func (r *Relay) Suspend(node string) {
+	r.MarkDown(node)
+	member, _ := r.env.Peers().Gossip.Member(node)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.suspended[node] = member
+}
+
+// resume ends the suspensions of nodes that are heard again. The caller holds mu.
+func (r *Relay) resume(members gossip.View) {
+	for node, before := range r.suspended {
+		now, _ := members.Member(node)
+		if !now.LastSeen.After(before.LastSeen) {
+			continue
+		}
+		delete(r.suspended, node)
+		if now.Started == before.Started {
+			delete(r.down, node)
+			r.unprobed[node] = true
+		}
 	}
 }
 
@@ -188,6 +215,7 @@ func (r *Relay) desiredRelay() (guard.Relay, bool) {
 	set, busy := r.env.Peers(), r.worker.Busy()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.resume(set.Gossip)
 	view := r.env.View()
 	basis := relayBasis{link: view.Primary().Name}
 	if view.Host.Err != nil || !view.Host.Guarded || basis.link == "" || !view.Any(hasPrevious) {

@@ -39,6 +39,9 @@ type Transport interface {
 type GossipSettings struct {
 	Port          uint16        `json:"port,omitempty"`
 	ProbeInterval time.Duration `json:"probeInterval,omitempty"`
+	// Heartbeat is not in the checkpoint, which earlier versions would then reject. A restarted director
+	// uses the default until it has read its pool.
+	Heartbeat time.Duration `json:"-"`
 }
 
 // Gossip keeps a Transport running, and replaces it when its address or settings change. A new
@@ -124,6 +127,7 @@ func (g *Gossip) setKeys(transport Transport, keys [][]byte) {
 
 // Configure sets the local address, the settings, the keys and the peers.
 func (g *Gossip) Configure(bind netip.Addr, settings GossipSettings, set Set) {
+	g.Publish(func(s *gossip.State) { s.Heartbeat = settings.Heartbeat })
 	port, peers := cmp.Or(settings.Port, gossip.DefaultPort), endpoints(set, bind)
 	g.mu.Lock()
 	old, running := g.cfg, g.running

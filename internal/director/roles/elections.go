@@ -34,7 +34,8 @@ type Transition struct {
 	Reason string
 	At     time.Time
 	// Gap is how long the group had no holder before, or 0 if unknown.
-	Gap time.Duration
+	Gap      time.Duration
+	Evidence election.Evidence
 }
 
 // Gossip is the part of peers.Gossip that the elections use.
@@ -68,6 +69,9 @@ type Config struct {
 // Elections runs one elector for each group. The groups are independent, except that they share
 // one fence.
 type Elections struct {
+	// Outlook is only for the status. No decision depends on it.
+	Outlook Outlook
+
 	env      *state.Env
 	cfg      Config
 	fence    *announce.Fence
@@ -207,7 +211,11 @@ func (e *Elections) decide(number int, d election.Decision) {
 	if moved {
 		e.env.Reevaluate()
 	}
-	if current.Decision.Anticipated && !d.Announce {
+	withoutLease := current.Decision.Anticipated || current.Decision.Reason == election.Provisional
+	if withoutLease && d.Confirmed {
+		e.env.Log.Info("Acquired the Lease after announcing", "group", number, "after", time.Since(next.Since))
+	}
+	if withoutLease && !d.Announce {
 		e.cfg.Gossip.Publish(func(s *gossip.State) { s.Retractions++ })
 	}
 	if reachable := e.electors[0].APIReachable(); d.Claim != current.Decision.Claim || reachable != e.reachable {
@@ -293,6 +301,7 @@ func claims(view *state.View) []gossip.Claim {
 
 func (e *Elections) recordTransition(number int, change election.RoleChange) {
 	t := Transition{Group: number, Active: change.Active, Reason: string(change.Reason), At: time.Now(), Gap: change.Gap}
+	t.Evidence = change.Evidence
 	e.cfg.OnTransition(t)
 	e.mu.Lock()
 	e.groups[number].last = &t

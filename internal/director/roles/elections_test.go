@@ -154,3 +154,22 @@ func TestPeerReportUsesOnlyThePeersOwnMessages(t *testing.T) {
 		}
 	}
 }
+
+func TestWithdrawnProvisionalClaimIsARetraction(t *testing.T) {
+	e, g := newElections(1, func(int, bool) {})
+	e.decide(0, election.Decision{Announce: true, Reason: election.Provisional})
+	e.decide(0, election.Decision{Reason: election.Superseded})
+	if g.state.Retractions != 1 {
+		t.Errorf("%d retractions, want 1", g.state.Retractions)
+	}
+}
+
+func TestRebootedHolderRecognizesItsProvisionalSuccessor(t *testing.T) {
+	successor := gossip.Member{Node: "lb-2", State: gossip.State{Claims: []gossip.Claim{{Group: 1, Epoch: 8}}}}
+	e := &Elections{env: statetest.NewEnv(2, &peers.Set{Gossip: gossip.View{Members: []gossip.Member{successor}}})}
+	for group, want := range []bool{false, true} {
+		if got := e.mayAnnounce("lb-2", group, election.Lease{Known: true, Holder: e.env.Node, Epoch: 7}); got != want {
+			t.Errorf("group %d: the answer counts as the pool's = %t, want %t", group, got, want)
+		}
+	}
+}

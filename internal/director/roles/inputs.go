@@ -148,7 +148,7 @@ func peerReport(peer election.Peer, m gossip.Member, group int) election.PeerRep
 		return r
 	}
 	r.LastSeen = m.LastSeen
-	r.Liveness = m.Liveness
+	r.Liveness = m.Suspected()
 	for _, c := range m.DirectClaims {
 		if c.Group == group {
 			r.Claim = election.Claim{Epoch: c.Epoch, Confirmed: c.Confirmed, Yielding: c.Yielding}

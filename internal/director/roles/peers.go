@@ -20,10 +20,17 @@ const lateAnswerGrace = 10 * time.Second
 // announces it. A director's MAC address is not enough, because another load balancer may run on a
 // standby's node. While the Lease is unknown, every director counts.
 func (e *Elections) IsPoolAnswer(vip netip.Addr, mac ethernet.MAC) bool {
-	node, view := e.env.Peers().NodeByMAC(mac), e.env.View()
-	number := view.GroupOf(vip)
-	lease, g := e.electors[number].Status().Lease, view.Groups[number]
-	return node != "" && (!lease.Known || node == lease.Holder || node == g.Previous && time.Since(g.HeldSince) < lateAnswerGrace)
+	node, number := e.env.Peers().NodeByMAC(mac), e.env.View().GroupOf(vip)
+	return node != "" && e.mayAnnounce(node, number, e.electors[number].Status().Lease)
+}
+
+func (e *Elections) mayAnnounce(node string, number int, lease election.Lease) bool {
+	g := e.env.View().Groups[number]
+	late := node == g.Previous && time.Since(g.HeldSince) < lateAnswerGrace
+	// After a quick reboot, the Lease may still name this node while a successor announces without it.
+	member, _ := e.env.Peers().Gossip.Member(node)
+	claims := slices.ContainsFunc(member.State.Claims, func(c gossip.Claim) bool { return c.Group == number })
+	return !lease.Known || node == lease.Holder || late || claims
 }
 
 // AnsweringPeer returns a peer whose kernel answers for the VIPs and whose director can still stop

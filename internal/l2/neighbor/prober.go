@@ -107,6 +107,16 @@ func (p Result) Answered(target netip.Addr, by ethernet.MAC) bool {
 	return slices.Contains(p.Answers[target], by)
 }
 
+// collect adds the queued replies for the targets.
+func (p Result) collect(s *session, targets []netip.Addr) error {
+	return s.readReplies(func(target netip.Addr, sender ethernet.MAC) {
+		i, seen := slices.BinarySearchFunc(p.Answers[target], sender, ethernet.MAC.Compare)
+		if !seen && slices.Contains(targets, target) {
+			p.Answers[target] = slices.Insert(p.Answers[target], i, sender)
+		}
+	})
+}
+
 // Probe sends three requests for each target within 60 ms, and returns the hosts that replied
 // within 100 ms, except this node. It opens its sockets in the network namespace of the calling
 // thread.
@@ -120,14 +130,17 @@ func (p Result) Answered(target netip.Addr, by ethernet.MAC) bool {
 // meaningful only if the error is nil. With ErrStalled, the replies received so far are returned
 // too.
 func (p *Prober) Probe(ctx context.Context, targets []netip.Addr) (Result, error) {
-	found, err := p.probe(ctx, targets)
+	found, err := p.probe(ctx, targets, p.exchange)
 	if err != nil {
 		return found, fmt.Errorf("probing on %s: %w", p.name, err)
 	}
 	return found, nil
 }
 
-func (p *Prober) probe(ctx context.Context, targets []netip.Addr) (Result, error) {
+// exchanger sends requests for the targets, and collects the replies.
+type exchanger func(ctx context.Context, s *session, targets []netip.Addr) (Result, error)
+
+func (p *Prober) probe(ctx context.Context, targets []netip.Addr, exchange exchanger) (Result, error) {
 	targets, err := normalizeTargets(targets)
 	if err != nil {
 		return Result{}, err
@@ -148,7 +161,7 @@ func (p *Prober) probe(ctx context.Context, targets []netip.Addr) (Result, error
 			return Result{}, err
 		}
 	}
-	return p.exchange(ctx, s, targets)
+	return exchange(ctx, s, targets)
 }
 
 // normalizeTargets returns the distinct targets that can belong to a host.
@@ -200,12 +213,7 @@ func (p *Prober) exchange(ctx context.Context, s *session, targets []netip.Addr)
 		return Result{}, err
 	}
 	found := Result{Answers: map[netip.Addr][]ethernet.MAC{}, Begun: start, Ended: p.clock()}
-	err := s.readReplies(func(target netip.Addr, sender ethernet.MAC) {
-		if i, seen := slices.BinarySearchFunc(found.Answers[target], sender, ethernet.MAC.Compare); !seen && slices.Contains(targets, target) {
-			found.Answers[target] = slices.Insert(found.Answers[target], i, sender)
-		}
-	})
-	switch {
+	switch err := found.collect(s, targets); {
 	case err != nil:
 		return Result{}, err
 	case stalled || found.Ended-end > maxStall:
