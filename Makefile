@@ -45,7 +45,7 @@ RIG = $(GO) test -tags rig -count=1 -parallel 3
 NATIVE = $(RIG) -timeout 3h -v ./test/native
 NATIVE_FLAGS = $(if $(PRODUCT),-product $(abspath $(PRODUCT))) $(if $(PROFILES),-profiles $(abspath $(PROFILES)))
 # A run with options does not replace the published table.
-NATIVE_BENCH = -args -all $(NATIVE_FLAGS) $(if $(PRODUCT)$(PROFILES)$(SIZES),,-docs $(abspath docs/reference/benchmarks.md))
+NATIVE_BENCH = -args -all $(NATIVE_FLAGS) $(if $(PRODUCT)$(PROFILES)$(SIZES)$(CUTS),,-docs $(abspath docs/reference/benchmarks.md))
 # checkout COMMIT clones a commit of this repository as out/baseline.
 checkout = rm -rf out/baseline && git clone -qn . out/baseline && git -C out/baseline checkout -q $(1)
 # The parts of e2e-all. The part rig needs no cluster. Each of the others runs on a cluster of its
@@ -237,8 +237,13 @@ bench-http: ## Compare the cost per HTTP request with the same load balancers, u
 bench-connections: ## Measure memory, sync, a takeover, a scrape and a pod change with 100,000 and 1,000,000 connections.
 	$(RIG) -timeout 60m -v -run TestManyConnections ./test/rig -args -all -virtual-time -entries 1000000
 
+.PHONY: bench-takeover-native
+bench-takeover-native: ## Time takeovers beside keepalived's, without emulation (20 minutes). CUTS=20 shortens that. RUN=Settings, Conditions, ManyVIPs or False selects a table.
+	@$(call checkout,$(or $(BASELINE),08f17e4d))
+	@$(NATIVE) -run 'TestBenchTakeover($(RUN))' $(NATIVE_BENCH) -baseline $(abspath out/baseline) $(if $(CUTS),-cuts $(CUTS))
+
 .PHONY: bench-takeover
-bench-takeover: ## Compare takeovers with keepalived's (an hour) and MetalLB's (20 minutes). Resumes an interrupted run. FOR=35m limits the keepalived part, FRESH=1 starts over.
+bench-takeover: bench-takeover-native ## Compare takeovers with keepalived's (an hour) and MetalLB's (20 minutes). Resumes an interrupted run. FOR=35m limits the keepalived part, FRESH=1 starts over.
 	@$(GO) run ./hack/bench/takeover --docs docs/reference/benchmarks.md $(if $(FOR),--for $(FOR)) $(if $(FRESH),--fresh)
 	@$(GO) run ./hack/bench/services --docs docs/reference/benchmarks.md
 

@@ -34,6 +34,8 @@ const (
 	Pause     Kind = "pause"
 	Stall     Kind = "stall" // The process runs for 40 ms every 3.5 s.
 	CrashLoop Kind = "crash-loop"
+	// ShortPauses stops the process for 160 ms of every 300 ms. That extends no bound.
+	ShortPauses Kind = "short-pauses"
 )
 
 // Tamper is another program's change. Event.Detail names an entry of Tamperings.
@@ -150,7 +152,7 @@ func (e Event) part() string {
 		return "api"
 	case e.is(ServerDown, PodRollout):
 		return "server"
-	case e.Stops(Director):
+	case e.Stops(Director), e.is(ShortPauses):
 		return Director
 	case e.Stops(e.Detail):
 		return e.Detail

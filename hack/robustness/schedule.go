@@ -45,6 +45,7 @@ func choices() []choice {
 		{weight: 6, kinds: []Kind{BlockAPI, SlowAPI}, hosts: Nodes, together: true},
 		{weight: 8, kinds: process, hosts: Directors, detail: Director},
 		{weight: 5, kinds: process, hosts: Directors, detail: Director, together: true},
+		{weight: 6, kinds: []Kind{ShortPauses}, hosts: Directors[1:], detail: Director, together: true},
 		{weight: 5, kinds: process, hosts: PodNodes, detail: Agent},
 		{weight: 2, kinds: process, hosts: Workers[:1], detail: Manager},
 		{weight: 3, kinds: []Kind{Edit}, hosts: DRHosts},

@@ -21,11 +21,13 @@ const (
 	Firewall       Trait = "firewall"
 	// PodsOnDirectors puts a pod on each director, instead of only the first.
 	PodsOnDirectors Trait = "pods-on-directors"
+	// NoGateway removes the nodes' routes through the LAN's router, which is then no reference host.
+	NoGateway Trait = "no-gateway"
 )
 
 var (
 	uplinks = Site{BridgeUplink, BondUplink, VLANUplink}
-	others  = Site{ARPSuppression, SourceRoutes, Firewall, PodsOnDirectors}
+	others  = Site{ARPSuppression, SourceRoutes, Firewall, PodsOnDirectors, NoGateway}
 )
 
 // Site is a list of traits.

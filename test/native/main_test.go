@@ -24,6 +24,7 @@ import (
 
 var (
 	sizes    = flag.String("sizes", "30,300,1000", "ascending numbers of nodes for TestBenchCluster")
+	cuts     = flag.Int("cuts", 200, "power cuts for each setting of TestBenchTakeoverSettings; the other takeover benchmarks make a tenth")
 	baseline = flag.String("baseline", "", "absolute path of a `checkout` that benchmarks compare with")
 	docs     = flag.String("docs", "", "absolute path of the Markdown `page` for the tables")
 	profiles = flag.String("profiles", "", "absolute path of a `directory` for the profiles of each phase")
@@ -60,7 +61,7 @@ func files(ctx context.Context) (map[string]string, error) {
 
 // addPeers adds the other projects' programs that benchmarks run.
 func addPeers(ctx context.Context, tools *toolchain.Toolchain, all map[string]string) error {
-	for _, program := range []programs.Debian{programs.Nginx, programs.Wrk} {
+	for _, program := range []programs.Debian{programs.Nginx, programs.Wrk, programs.Keepalived} {
 		bundle, err := machine.UnpackProgram(ctx, tools.Cache, program.Package, program.Path, os.Stdout)
 		if err != nil {
 			return err

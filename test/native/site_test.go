@@ -73,13 +73,3 @@ func addDirectors(t *testing.T, r *rigtest.Rig, v version, count int) {
 		r.Directors = append(r.Directors, node)
 	}
 }
-
-// startDirectors starts all directors so that the first one is active.
-func startDirectors(t *testing.T, r *rigtest.Rig) {
-	t.Helper()
-	for _, node := range r.Directors {
-		node.Director.Start(t)
-		r.AwaitHolder(t, r.Directors[0])
-	}
-	r.AwaitCandidates(t)
-}

@@ -107,9 +107,10 @@ func TestTakeoverBetweenVersions(t *testing.T) {
 	old.Director.Program = previous
 	old.Director.Crash(t)
 	p.Serve(t, rigtest.Web("web", webVIP, withUDP))
-	for range p.Directors {
+	for _, heartbeat := range []string{"null", "null", `"30ms"`, `"30ms"`} {
+		p.PatchPool(t, `{"spec":{"gossip":{"heartbeatInterval":`+heartbeat+`}}}`)
 		active := p.settle(t)
-		t.Run("from "+active.Name, func(t *testing.T) {
+		t.Run("from "+active.Name+" with heartbeatInterval "+heartbeat, func(t *testing.T) {
 			p.wantStableRoles(t, func() {
 				time.Sleep(10 * time.Second)
 				heal := active.Cut(t, network.Gossip)

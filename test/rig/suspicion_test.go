@@ -30,7 +30,6 @@ func TestFalseSuspicion(t *testing.T) {
 
 	t.Run("the holder announces again if the standby's write fails", func(t *testing.T) {
 		wantNoFailures(t, rigtest.Requests(t, rigtest.HTTP(webVIP), 1))
-		time.Sleep(3 * time.Second) // The standby forgets the lossy link.
 		// The standby keeps its watch, but cannot send a request.
 		addTable(t, standby.Name, "api", `type filter hook output priority 0; oifname "eth1" tcp flags psh drop`)
 		// The holder misses the standby's announcements, and the standby hears nothing from the holder for a moment.
@@ -45,4 +44,41 @@ func TestFalseSuspicion(t *testing.T) {
 		}
 		awaitOutput(t, time.Second, network.Client, "ip neighbor show "+webVIP, active.MAC, true)
 	})
+}
+
+// Without connection sync, every connection is as unknown to the successor as a young one is with it.
+func TestConnectionsAfterFalseTakeover(t *testing.T) {
+	rigtest.Long(t)
+	const count = 20
+	p := pool{rigtest.New(t)}
+	p.AddDirector(t)
+	p.AddDirector(t)
+	p.Serve(t, rigtest.Web("web", webVIP))
+	p.settle(t)
+	for _, synced := range []bool{true, false} {
+		if !synced {
+			p.PatchPool(t, `{"spec":{"connectionSync":{"mode":"Disabled"}}}`)
+			time.Sleep(10 * time.Second)
+		}
+		active, standby := p.roles(t)
+		idle, busy := p.Hold(t, rigtest.HTTP(webVIP), count), p.Hold(t, rigtest.HTTP(webVIP), count)
+		time.Sleep(4 * time.Second)
+		resume := active.Director.Pause(t)
+		heal := active.Cut(t, network.All)
+		p.AwaitHolder(t, standby)
+		time.Sleep(500 * time.Millisecond)
+		busyEnded := busy.Probe(rigtest.SlowResponse)
+		heal()
+		resume()
+		time.Sleep(2 * time.Second)
+		idleEnded := idle.Probe(rigtest.SlowResponse)
+		t.Logf("synced %t: of %d connections each, %d ended that sent during the pause, and %d that did not",
+			synced, count, len(busyEnded), len(idleEnded))
+		if synced && len(busyEnded) > 0 {
+			t.Errorf("synced connections ended: %v", busyEnded)
+		}
+		if len(idleEnded) > 0 {
+			t.Errorf("idle connections ended: %v", idleEnded)
+		}
+	}
 }

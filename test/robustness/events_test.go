@@ -109,7 +109,7 @@ func (s *site) apply(t *testing.T, e robustness.Event, host string) (undo func()
 		return s.stopServer(t, host)
 	case robustness.FullDisk:
 		return fillDisk(t, host)
-	case robustness.Kill, robustness.Pause, robustness.Stall, robustness.CrashLoop:
+	case robustness.Kill, robustness.Pause, robustness.Stall, robustness.CrashLoop, robustness.ShortPauses:
 		return disturb(t, e.Kind, s.daemons(host)[e.Detail])
 	case robustness.Tamper:
 		if _, err := network.Run(t.Context(), host, "", "sh", "-c", robustness.Tamperings[e.Detail].Script); err != nil {
@@ -214,6 +214,12 @@ func (s *site) setWeight(t *testing.T, host string, weight int) {
 	}
 }
 
+var cycles = map[robustness.Kind]struct{ stopped, running time.Duration }{
+	robustness.Stall:       {3500 * time.Millisecond, 40 * time.Millisecond},
+	robustness.CrashLoop:   {3500 * time.Millisecond, 1500 * time.Millisecond},
+	robustness.ShortPauses: {160 * time.Millisecond, 140 * time.Millisecond},
+}
+
 func disturb(t *testing.T, kind robustness.Kind, daemon *rigtest.Daemon) (undo func()) {
 	stop := daemon.Pause
 	if kind == robustness.Kill || kind == robustness.CrashLoop {
@@ -223,16 +229,16 @@ func disturb(t *testing.T, kind robustness.Kind, daemon *rigtest.Daemon) (undo f
 		}
 	}
 	resume := stop(t)
-	runTime, repeats := map[robustness.Kind]time.Duration{robustness.Stall: 40 * time.Millisecond, robustness.CrashLoop: 1500 * time.Millisecond}[kind]
+	cycle, repeats := cycles[kind]
 	if !repeats {
 		return resume
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var loop sync.WaitGroup
 	loop.Go(func() {
-		for sleep(ctx, 3500*time.Millisecond) {
+		for sleep(ctx, cycle.stopped) {
 			resume()
-			time.Sleep(runTime)
+			time.Sleep(cycle.running)
 			resume = stop(t)
 		}
 	})

@@ -29,6 +29,9 @@ func selectSite(t *testing.T) {
 // withTraits returns a node's host as the site has it.
 func withTraits(host network.Host) network.Host {
 	host.Uplink = network.Uplink(traits.Uplink())
+	if traits.Has(robustness.NoGateway) && !*racks {
+		host.Setup = nil
+	}
 	if !traits.Has(robustness.SourceRoutes) {
 		return host
 	}

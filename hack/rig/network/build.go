@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -97,7 +98,7 @@ func (h Host) cabling() []string {
 		// The alias tells Heal to which bridge a disconnected port belongs.
 		commands = append(commands, fmt.Sprintf("link set %s%s alias %s", prefix, h.Name, bridge))
 	}
-	lan := lanBridge
+	lan := cmp.Or(h.Bridge, lanBridge)
 	if h.SecondRack {
 		lan = rackBridge
 	}

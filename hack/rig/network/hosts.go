@@ -72,6 +72,8 @@ type Host struct {
 	Remote bool
 	// SecondRack attaches it to the network of SecondLeaf.
 	SecondRack bool
+	// Bridge attaches it to a bridge that the caller has created.
+	Bridge string
 	// Sysctls are set before the interfaces come up, as "net.ipv4.ip_forward=1".
 	Sysctls []string
 	// Setup are further commands of "ip -batch".

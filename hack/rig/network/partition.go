@@ -44,7 +44,8 @@ func Cut(ctx context.Context, host string, partition Partition) error {
 	case Cable:
 		return eachPort(host, netlink.LinkSetDown, hostPort, nodePort, trunkPort)
 	case All:
-		return errors.Join(eachPort(host, netlink.LinkSetNoMaster, hostPort, nodePort, managementPort, backPort), locate(host, false))
+		// Management goes first, or the node could renew a Lease after its last heartbeat.
+		return errors.Join(eachPort(host, netlink.LinkSetNoMaster, managementPort, hostPort, nodePort, backPort), locate(host, false))
 	case API, Peers, Servers, Gossip, Inbound, Outbound:
 		if err := os.WriteFile(filterMarker(host), nil, 0o644); err != nil {
 			return err
