@@ -95,7 +95,17 @@ func newCluster(ctx context.Context, o options, k *kernel.Client, log *slog.Logg
 	if err != nil {
 		return nil, fmt.Errorf("creating the Lease client: %w", err)
 	}
-	c.director = director.New(director.Config{
+	c.director = director.New(c.directorConfig(k, log))
+	c.nat = natcheck.New(natcheck.Config{
+		Node: o.node, Plans: c.director.Plans.Worker.Store.TranslatedPlans, Statistics: k.IPVS().Statistics, Reach: c.director.Routes.Lookup,
+		Changed: func(key netstate.Key) { c.changed.Add(key) },
+	})
+	return c, nil
+}
+
+func (c *cluster) directorConfig(k *kernel.Client, log *slog.Logger) director.Config {
+	o := c.options
+	return director.Config{
 		Node:      o.node,
 		Instance:  o.podUID,
 		Namespace: o.namespace,
@@ -106,7 +116,7 @@ func newCluster(ctx context.Context, o options, k *kernel.Client, log *slog.Logg
 			Delivers:   checks.ProbeDelivery,
 			Ping:       ping.Probe,
 		},
-		APIServerCheck:        controlplane.NewReadiness(api.Config),
+		APIServerCheck:        controlplane.NewReadiness(c.api.Config),
 		ControlPlane:          o.controlPlane.Addr(),
 		Leases:                &c.leases,
 		NodeRenewedAt:         c.nodeRenewedAt,
@@ -125,12 +135,7 @@ func newCluster(ctx context.Context, o options, k *kernel.Client, log *slog.Logg
 		BGP: func(ctx context.Context, id bgp.Identity, changed func()) (routes.Speaker, error) {
 			return speaker.Start(ctx, id, log, changed)
 		},
-	})
-	c.nat = natcheck.New(natcheck.Config{
-		Node: o.node, Plans: c.director.Plans.Worker.Store.TranslatedPlans, Statistics: k.IPVS().Statistics, Reach: c.director.Routes.Lookup,
-		Changed: func(key netstate.Key) { c.changed.Add(key) },
-	})
-	return c, nil
+	}
 }
 
 // disableWatchList makes all caches of this process start from a list instead of a stream. A stream

@@ -18,7 +18,7 @@ const (
 	// maxReasonLength is the API's limit for a real server's reason.
 	maxReasonLength = 256
 
-	reasonNotSelected = "no longer selected"
+	textNotSelected = "no longer selected"
 )
 
 // entry is a real server with its observed state.
@@ -133,7 +133,7 @@ func removalReason(in Outcome) string {
 	if spec := &in.VirtualServer.Spec; spec.PodSelector == nil && spec.ServiceName == "" && spec.NodeSelector == nil {
 		return "removed from the spec"
 	}
-	return reasonNotSelected
+	return textNotSelected
 }
 
 // severity orders states, worst first.

@@ -66,7 +66,7 @@ func isStarting(server v1alpha1.RealServerStatus) bool {
 }
 
 func isTerminating(server v1alpha1.RealServerStatus) bool {
-	if server.Reason == reasonNotSelected {
+	if server.Reason == textNotSelected {
 		return isPod(server)
 	}
 	return server.Reason == plan.PodTerminating || server.Reason == plan.EndpointTerminating

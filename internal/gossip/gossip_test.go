@@ -128,6 +128,11 @@ func TestGracefulLeaveIsNotDeath(t *testing.T) {
 	// A new process starts on the node, at another address.
 	again := s.start(1, 2, func(c *Config) { c.Instance, c.Bind = "lb-1-2", addrOf(9) })
 	again.PublishState(claiming(4))
+	// Its first message can overtake its new address.
+	standby.await("lb-1 has moved", func(v View) bool {
+		m, _ := v.Member("lb-1")
+		return m.Addr == addrOf(9)
+	})
 	v = standby.await("lb-1 is back", sees("lb-1", 4))
 	if m, _ := v.Member("lb-1"); m.State.Instance != "lb-1-2" || m.Addr != addrOf(9) || m.Liveness.Is(liveness.Left) {
 		t.Errorf("%+v, want the next process", m)

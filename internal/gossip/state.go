@@ -29,7 +29,7 @@ type State struct {
 	APIReachable bool
 	// Claims lists the groups that it announces, sorted and unique.
 	Claims []Claim
-	// Heartbeat is the pool's heartbeatInterval in whole milliseconds, or 0. Peers judge the director's silence by
+	// Heartbeat is the pool's heartbeatInterval in whole milliseconds, or 0. Peers measure the director's silence by
 	// this value instead of their own, so that the setting can change while directors disagree about it.
 	Heartbeat time.Duration
 	// Retractions counts how often its process announced a group and then did not get the Lease. The

@@ -118,7 +118,8 @@ func (g *Gossip) dueMessages(now time.Time) (messages [][]byte) {
 		s.nextTick = g.cfg.Now().Add(wait - tickSlack)
 	}
 	// The next tick would be too late.
-	if g.state != nil && (s.repeats > 0 || now.Sub(s.stateAt) >= g.interval()-tick) {
+	due := s.repeats > 0 || now.Sub(s.stateAt) >= g.interval()-tick
+	if g.state != nil && due {
 		s.repeats = max(s.repeats-1, 0)
 		s.stateAt = now
 		if message := g.stateMessage(false); message != nil {

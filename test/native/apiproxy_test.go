@@ -51,7 +51,7 @@ func newAPIProxy(t *testing.T) *apiProxy {
 func (p *apiProxy) relay(client net.Conn) {
 	p.clients.Store(client, nil)
 	defer p.clients.Delete(client)
-	defer client.Close()
+	defer func() { _ = client.Close() }()
 	if p.refusing.Load() {
 		return
 	}
@@ -60,7 +60,7 @@ func (p *apiProxy) relay(client net.Conn) {
 		return
 	}
 	go func() {
-		defer server.Close()
+		defer func() { _ = server.Close() }()
 		buffer := make([]byte, 1<<16)
 		for size, err := client.Read(buffer); err == nil; size, err = client.Read(buffer) {
 			time.Sleep(time.Duration(p.delay.Load()))

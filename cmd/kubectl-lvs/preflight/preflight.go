@@ -78,7 +78,8 @@ func Evaluate(f *Facts, ranges iprange.Ranges) (results []Result) {
 	if len(f.Tables) > 0 {
 		run("IPVS hash table", "", f.connectionTables)
 	}
-	return slices.Concat(results, capacity(f.Capacities, len(f.Nodes.Value.Items)), earlyTakeover(f.Directors), f.aggregates(), f.controlPlane())
+	limits := capacity(f.Capacities, len(f.Nodes.Value.Items))
+	return slices.Concat(results, limits, earlyTakeover(f.Directors), f.aggregates(), f.controlPlane())
 }
 
 func (f *Facts) kubernetes() (Status, string) {

@@ -30,7 +30,8 @@ const (
 	MaxNodes = 5000
 	// NodeRange and VIPRange are on one network, 10.10.0.0/16.
 	NodeRange = "10.10.64.0/18"
-	VIPRange  = "10.10.128.0/18"
+	// VIPRange has the addresses of the Services.
+	VIPRange = "10.10.128.0/18"
 
 	replicas          = 10
 	nodesPerNamespace = 3

@@ -55,7 +55,8 @@ var (
 
 	omittedPorts = prometheus.NewDesc("lvs_metrics_omitted_ports",
 		"Ports that lack some or all of their series because of the series limit, or during startup.", nil, nil)
-	readFailed = prometheus.NewDesc("lvs_metrics_read_failed", "1 if this scrape could not read all traffic counters from the kernel.", nil, nil)
+	readFailed = prometheus.NewDesc("lvs_metrics_read_failed",
+		"1 if this scrape could not read all traffic counters from the kernel.", nil, nil)
 )
 
 // Director lets a scrape limit its work, and leave the CPU and the kernel's lock to the director's own.
