@@ -186,6 +186,7 @@ func (t *memberTable) markDown(node string, now time.Time) {
 	if r := t.ensure(node); r != nil {
 		r.joined = false
 		r.removedAt = now
+		r.left = r.newest.Sequence.Leaving // Its final message may have overtaken its join.
 	}
 }
 

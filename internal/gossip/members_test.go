@@ -283,3 +283,14 @@ func TestSuspicionDependsOnlyOnTheLastHeartbeat(t *testing.T) {
 		}
 	}
 }
+
+func TestLeaveBeforeJoinIsNotDeath(t *testing.T) {
+	b, last := newMemberTable("lb-1", 0), stateOf(1, 1)
+	last.Sequence.Leaving = true
+	b.applyState(last, nil, true, noon)
+	b.markJoined("lb-2", peerAddr)
+	b.markDown("lb-2", noon)
+	if got := b.list(after(time.Minute), time.Time{})[0].Liveness; !got.Is(liveness.Left) {
+		t.Errorf("liveness = %+v, want Left", got)
+	}
+}
