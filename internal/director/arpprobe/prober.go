@@ -22,6 +22,12 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
+// maxLossSilence is the longest silence that random packet loss plausibly causes.
+const maxLossSilence = time.Second
+
+// proofTimeout is how long a node has to answer above ARP.
+const proofTimeout = 100 * time.Millisecond
+
 // Network finds the owners of addresses on one link.
 type Network interface {
 	Probe(ctx context.Context, targets []netip.Addr) (neighbor.Result, error)
@@ -201,17 +207,25 @@ func (p *Prober) probe(ctx context.Context, network Network, node string) (map[i
 func (p *Prober) exchange(
 	ctx context.Context, network Network, peer peers.Peer, targets, references []netip.Addr,
 ) (neighbor.Result, proof, error) {
-	if m, _ := p.env.Peers().Gossip.Member(peer.Node); m.Suspected().Is(liveness.Overdue, liveness.Silent) && !peer.OtherRack {
-		suspicion := neighbor.Suspicion{Suspect: peer.Addresses(), References: references, Timeout: m.State.ProbeTime()}
+	m, _ := p.env.Peers().Gossip.Member(peer.Node)
+	suspicion := neighbor.Suspicion{Suspect: peer.Addresses(), References: references, Timeout: m.State.ProbeTime()}
+	if m.Suspected().Is(liveness.Overdue, liveness.Silent) && !peer.OtherRack {
 		found, err := network.Confirm(ctx, targets, suspicion)
 		return found, proof{}, err
 	}
 	awaitProof := p.demandProof(ctx, peer, references)
-	found, err := network.Probe(ctx, targets)
-	if err != nil {
-		return found, proof{}, err
+	// Heavy loss also makes gossip declare a holder dead, for moments.
+	if mayBeLoss := m.Suspicion.Lost() && p.env.Clock.Now().Sub(m.LastSeen) < maxLossSilence; !mayBeLoss || peer.OtherRack {
+		found, err := network.Probe(ctx, targets)
+		return found, awaitProof(), err
 	}
-	return found, awaitProof(), nil
+	// The references must be probed even if a switch answers for the node.
+	found, err := network.Confirm(ctx, targets, neighbor.Suspicion{Suspect: peer.Addresses(), Timeout: proofTimeout})
+	above := awaitProof()
+	if paused := found.Ended-found.Begun > proofTimeout+liveness.MaxPause; paused {
+		above = proof{}
+	}
+	return found, above, err
 }
 
 // silentPeers returns the directors that are among the references and have not answered, if another reference has.
