@@ -63,8 +63,8 @@ func (f failureDetector) earlyTakeoverAt(overloaded bool) time.Time {
 	}
 	at := f.network.downSince(f.now, holder, f.holderLostAt())
 	firewalled := f.network.Probe.Proxied && f.lease.ChangedAt.After(holder.Liveness.LostAt)
-	doubtful := f.network.Probe.HostsProbed == 0 || overloaded || firewalled
-	if !at.IsZero() && doubtful {
+	needsMissedRenewal := f.network.Probe.HostsProbed == 0 || overloaded || firewalled
+	if !at.IsZero() && needsMissedRenewal {
 		return later(at, f.lease.ChangedAt.Add(f.duration/2))
 	}
 	return at

@@ -215,7 +215,8 @@ func (p *Prober) exchange(
 	}
 	awaitProof := p.demandProof(ctx, peer, references)
 	// Heavy loss also makes gossip declare a holder dead, for moments.
-	if mayBeLoss := m.Suspicion.Lost() && p.env.Clock.Now().Sub(m.LastSeen) < maxLossSilence; !mayBeLoss || peer.OtherRack {
+	mayBeLoss := m.Suspicion.Lost() && p.env.Clock.Now().Sub(m.LastSeen) < maxLossSilence
+	if !mayBeLoss || peer.OtherRack {
 		found, err := network.Probe(ctx, targets)
 		return found, awaitProof(), err
 	}
