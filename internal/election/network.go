@@ -135,6 +135,10 @@ func (n *Network) silentPeers(now time.Time) NodeSet {
 // probeDue reports whether to probe a node that has been suspect since the given time.
 func (n *Network) probeDue(now time.Time, node string, since time.Time) bool {
 	interval := fastProbeInterval
+	if took := n.Probe.End.Sub(n.Probe.Start); n.Probe.NodeReplied && took > 0 {
+		// A kernel can outlive its director by moments. Short heartbeats have short probes, and need the next one sooner.
+		interval = min(interval, 2*took)
+	}
 	if now.Sub(since) > fastProbePeriod {
 		interval = slowProbeInterval
 	}

@@ -158,3 +158,15 @@ func TestNetworkIsolationNeedsTimeoutAndRecentProbe(t *testing.T) {
 		t.Error("isolated() is true without a recent probe")
 	}
 }
+
+func TestPauseAfterAnAnsweredProbeFollowsItsLength(t *testing.T) {
+	suspected := time.Unix(1000, 0)
+	for _, length := range []time.Duration{10 * time.Millisecond, 100 * time.Millisecond} {
+		p := NetworkProbe{Node: "a", NodeReplied: true, Start: suspected.Add(length), End: suspected.Add(2 * length)}
+		n := Network{Probe: p}
+		due := p.End.Add(2 * length)
+		if n.probeDue(due.Add(-time.Millisecond), "a", suspected) || !n.probeDue(due, "a", suspected) {
+			t.Errorf("the pause after a probe of %s is not %s", length, 2*length)
+		}
+	}
+}
