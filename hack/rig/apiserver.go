@@ -118,7 +118,7 @@ func (s *apiServer) start(ctx context.Context, assets, product, kubeletPort stri
 	}
 	s.environment.ControlPlane.Etcd.URL = &url.URL{Scheme: "http", Host: "127.0.0.1:" + s.etcdPort}
 	// A slow disk would delay each write of a Lease.
-	s.environment.ControlPlane.Etcd.Configure().Set("unsafe-no-fsync", "true")
+	s.environment.ControlPlane.Etcd.Configure().Set("unsafe-no-fsync", "true").Set("snapshot-count", neverTruncate)
 	if _, err := s.environment.Start(); err != nil {
 		return objects.Client{}, fmt.Errorf("starting the API server: %w", err)
 	}

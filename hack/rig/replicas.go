@@ -39,7 +39,7 @@ func (r *replica) kill() {
 	}
 }
 
-// controlReplicas handles the paths /replica/N/start, /replica/N/kill, /etcd/stop and /etcd/start.
+// controlReplicas handles the paths /replica/N/start, /replica/N/kill, and those below /etcd.
 func (s *apiServer) controlReplicas(path string) error {
 	for i := range s.replicas {
 		switch strings.TrimPrefix(path, fmt.Sprint("/replica/", i)) {
@@ -54,6 +54,10 @@ func (s *apiServer) controlReplicas(path string) error {
 		return etcd.Stop()
 	case "/etcd/start":
 		return etcd.Start()
+	case "/etcd/save":
+		return s.saveEtcd()
+	case "/etcd/restore":
+		return s.restoreEtcd()
 	default:
 		return nil
 	}

@@ -80,7 +80,7 @@ func Add(ctx context.Context, hosts ...Host) error {
 		if err := Batch(ctx, "ip", host.configuration(), "-n", host.Name); err != nil {
 			return err
 		}
-		if err := locate(host.Name, true); err != nil {
+		if err := errors.Join(locate(host.Name, true), inheritRefusal(ctx, host)); err != nil {
 			return err
 		}
 	}

@@ -73,6 +73,13 @@ func (r *Rig) StopEtcd(t *testing.T) (start func()) {
 	return start
 }
 
+// SnapshotEtcd saves the state of etcd. Call the returned function once, during StopAPI.
+func (r *Rig) SnapshotEtcd(t *testing.T) (restore func()) {
+	t.Helper()
+	Must(t, control(t.Context(), "/etcd/save"))
+	return func() { Must(t, control(t.Context(), "/etcd/restore")) }
+}
+
 // APIServer is a node's own kube-apiserver. The process runs outside the guest, where it is fast enough, and
 // port 6443 of the node relays its TCP streams.
 type APIServer struct {

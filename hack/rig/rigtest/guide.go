@@ -17,7 +17,7 @@ const bgpGuide = network.BinDir + "/bgp.md"
 // GuideExample returns the first code block of a language in the manual's page on BGP.
 func GuideExample(t *testing.T, language string) string {
 	t.Helper()
-	return codeBlock(t, bgpGuide, language)
+	return CodeBlock(t, bgpGuide, language)
 }
 
 // GuideBGP returns the BGP settings of the chart values in the same page.
@@ -32,11 +32,12 @@ func bgpValues(t *testing.T, file string) *v1alpha1.BGP {
 		Range []string                  `json:"range"`
 		Pool  v1alpha1.DirectorPoolSpec `json:"pool"`
 	}
-	Must(t, yaml.UnmarshalStrict([]byte(codeBlock(t, file, "yaml values")), &values))
+	Must(t, yaml.UnmarshalStrict([]byte(CodeBlock(t, file, "yaml values")), &values))
 	return values.Pool.BGP
 }
 
-func codeBlock(t *testing.T, file, language string) string {
+// CodeBlock returns the first code block of a Markdown file whose info string is language.
+func CodeBlock(t *testing.T, file, language string) string {
 	t.Helper()
 	page, err := os.ReadFile(file)
 	Must(t, err)

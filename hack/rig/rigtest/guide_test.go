@@ -14,7 +14,7 @@ func TestRoutersOfTheGuideMatchItsValues(t *testing.T) {
 		t.Fatalf("the values have the BGP settings %+v, want a peer", bgp)
 	}
 	for _, router := range []string{"bird", "frr"} {
-		config := codeBlock(t, page, router)
+		config := CodeBlock(t, page, router)
 		for _, asn := range []int64{bgp.LocalASN, bgp.Peers[0].ASN} {
 			if !strings.Contains(config, fmt.Sprint(asn)) {
 				t.Errorf("the configuration of %s lacks the ASN %d", router, asn)

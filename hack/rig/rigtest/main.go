@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
+	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
 	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
 	"github.com/lvs-operator/lvs-operator/hack/rig"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
@@ -71,6 +72,8 @@ func Version03(t *testing.T, program string) string {
 type Options struct {
 	// File, if set, appears in network.BinDir. It may be a directory.
 	File string
+	// Kubectl adds kubectl to network.BinDir.
+	Kubectl bool
 	// VirtualTime is that of rig.Config.
 	VirtualTime bool
 	// Native, if set, selects the native mode. It returns the files that appear in network.BinDir, by name.
@@ -107,13 +110,7 @@ func runInGuest(ctx context.Context, options Options) (code int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if *previous != "" {
-		files["previous"] = *previous
-	}
-	if options.File != "" {
-		files[filepath.Base(options.File)] = options.File
-	}
-	if files["test"], err = os.Executable(); err != nil {
+	if err := options.addFiles(ctx, files); err != nil {
 		return 0, err
 	}
 	r, err := rig.Start(ctx, rig.Config{
@@ -138,6 +135,28 @@ func runInGuest(ctx context.Context, options Options) (code int, err error) {
 		err = fmt.Errorf("%w\n%s", err, r.Console())
 	}
 	return code, err
+}
+
+func (o Options) addFiles(ctx context.Context, files map[string]string) (err error) {
+	if *previous != "" {
+		files["previous"] = *previous
+	}
+	if o.File != "" {
+		files[filepath.Base(o.File)] = o.File
+	}
+	if files["test"], err = os.Executable(); err != nil || !o.Kubectl {
+		return err
+	}
+	tools, err := toolchain.New(os.Stdout)
+	if err != nil {
+		return err
+	}
+	assets, err := tools.Assets(ctx)
+	if err != nil {
+		return err
+	}
+	files["kubectl"], err = filepath.EvalSymlinks(filepath.Join(assets, "kubectl"))
+	return err
 }
 
 // tuneGuest changes the guest's kernel. It must never run on a native rig, whose kernel is this machine's.

@@ -106,9 +106,11 @@ func (r *Rig) Dump(t *testing.T) {
 // function returns when the API server answers again.
 func (r *Rig) StopAPI(t *testing.T) (start func()) {
 	t.Helper()
+	Must(t, network.RefuseAPI(t.Context()))
 	Must(t, control(t.Context(), "/stop"))
 	start = sync.OnceFunc(func() {
 		Must(t, control(context.Background(), "/start"))
+		Must(t, network.AcceptAPI(context.Background()))
 		Eventually(t, 2*time.Minute, func() error {
 			return errors.Join(r.API.List(context.Background(), &v1alpha1.DirectorList{}), r.API.List(context.Background(), &corev1.NodeList{}))
 		})
