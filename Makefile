@@ -174,6 +174,11 @@ robustness: ## Inject random faults on the rig: SEED=1 FOR=10m. SITE=bond,firewa
 	cd test/robustness && $(RIG) -timeout 0 -v -args -seed $(or $(SEED),1) -for $(or $(FOR),10m) -replay '$(abspath $(REPLAY))' \
 	  $(if $(FLOW_CACHE),-flow-cache) $(if $(SITE),-site $(SITE)) $(if $(RACKS),-racks) $(if $(SHRINK),-shrink) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 
+.PHONY: robustness-lifecycle
+robustness-lifecycle: ## Replace pods, nodes, objects and etcd under traffic on the rig: SEED=1 FOR=10m. EVENTS=move-pod,reboot-node selects events, COMPARE=false omits the comparison of kernels, LOGS=1 prints all logs.
+	cd test/robustness/lifecycle && $(RIG) -timeout 0 -v -args -seed $(or $(SEED),1) -for $(or $(FOR),10m) -events '$(EVENTS)' \
+	  -compare=$(or $(COMPARE),true) $(if $(FLOW_CACHE),-flow-cache) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
+
 .PHONY: e2e-all
 e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PARTS)))) ## Run all end-to-end tests, including the long ones. PART=rig, network, pods, routed, services, kube-proxy, rest, update, kubeadm, cilium or calico runs one part. SLOWDOWN=3 slows the clocks of emulated nodes.
 	@$(if $(PART)$(CALICO),true,echo "The part calico did not run: it needs CALICO=CHECKOUT.")
@@ -187,6 +192,7 @@ e2e-rig:
 	$(RIG) -timeout 150m ./test/rig -args -all $(if $(VIRTUAL_TIME),-virtual-time) -previous $(abspath out/previous/bin)
 	$(MAKE) robustness FOR=3m
 	$(MAKE) robustness REPLAY=test/robustness/testdata
+	$(MAKE) robustness-lifecycle
 e2e-network e2e-pods: e2e-%:
 	$(E2E) -timeout 60m -run 'TestE2E/($(PART_$*))' ./test/e2e -args $(LAB_FLAGS) -all -pods bridge
 e2e-routed:

@@ -1,0 +1,162 @@
+//go:build rig
+
+package lifecycle
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
+	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
+)
+
+// layout is the part of the site that the seed selects.
+type layout struct {
+	// oneNode replaces two directors and two workers.
+	oneNode bool
+	// sourceRoutes leaves the nodes no route to outside clients but that of "Nodes with two networks".
+	sourceRoutes bool
+}
+
+// site does the work of kubelets, the network plugin and Kubernetes' controllers. Only the test's goroutine uses it.
+type site struct {
+	*rigtest.Rig
+	layout
+
+	t        *testing.T
+	random   *rand.Rand
+	traffic  *traffic
+	machines []*machine
+	services []*service
+	// pods are those with an object, including strangers.
+	pods []*pod
+	// serial makes names and addresses unique.
+	serial int
+	// ended has the hosts whose idle connections the current event may end.
+	ended map[string]bool
+}
+
+type service struct {
+	name     string
+	replicas int
+	// vips are an IPv4 and an IPv6 address.
+	vips []string
+}
+
+func allowServices(spec *v1alpha1.DirectorPoolSpec) {
+	spec.Allow[0].Name = "services"
+	spec.Allow[0].Services = v1alpha1.ServicesAutomatic
+}
+
+func newSite(t *testing.T, random *rand.Rand, l layout) *site {
+	s := &site{Rig: rigtest.NewEmpty(t, allowServices), layout: l, t: t, random: random, traffic: newTraffic(t), ended: map[string]bool{}}
+	s.services = []*service{{name: "logs", replicas: 1}, {name: "web", replicas: 3}}
+	s.SeparateManagement = l.sourceRoutes
+	s.addMachines()
+	for _, service := range s.services {
+		s.must(s.API.Create(t.Context(), service.object()))
+		s.scale(service)
+	}
+	rigtest.Eventually(t, 3*time.Minute, s.ready)
+	if !l.oneNode {
+		s.AwaitCandidates(t)
+		s.awaitSynced()
+	}
+	s.traffic.connect("outside", network.Far)
+	s.traffic.start(s.services)
+	s.logf("the site is %+v, with the Services %v and %v", l, *s.services[0], *s.services[1])
+	return s
+}
+
+func (s *site) must(err error) {
+	s.t.Helper()
+	rigtest.Must(s.t, err)
+}
+
+func (s *site) logf(format string, args ...any) {
+	s.t.Helper()
+	s.t.Logf("%6.1f %s", s.traffic.now().Seconds(), fmt.Sprintf(format, args...))
+}
+
+func (s *site) next() int {
+	s.serial++
+	return s.serial
+}
+
+// wait sleeps, and then restarts a manager that has lost its Lease. No other exit is expected.
+func (s *site) wait(d time.Duration) {
+	time.Sleep(d)
+	s.machines[len(s.machines)-1].Manager.RestartIfLogged(s.t, "leader election lost")
+}
+
+// awaitBounds returns when each flow has had to succeed.
+func (s *site) awaitBounds() {
+	s.wait(s.traffic.remainingAllowance() + 2*connectInterval + connectTimeout)
+}
+
+func (v *service) object() *corev1.Service {
+	target := intstr.FromInt32(podPort)
+	return &corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: v.name},
+		Spec: corev1.ServiceSpec{
+			Type:           corev1.ServiceTypeLoadBalancer,
+			IPFamilyPolicy: new(corev1.IPFamilyPolicyRequireDualStack),
+			Selector:       map[string]string{"app": v.name},
+			Ports: []corev1.ServicePort{
+				{Name: "tcp", Port: 80, TargetPort: target}, {Name: "udp", Port: 80, TargetPort: target, Protocol: corev1.ProtocolUDP},
+			},
+		},
+	}
+}
+
+func (s *site) virtualServers(v *service) []v1alpha1.VirtualServer {
+	var list v1alpha1.VirtualServerList
+	s.must(s.API.List(s.t.Context(), &list, client.MatchingLabels{v1alpha1.LabelService: v.name}))
+	return list.Items
+}
+
+// ready returns an error unless each Service is Ready with all its pods, on the addresses that it had before.
+func (s *site) ready() error {
+	for _, v := range s.services {
+		var vips []string
+		for _, vs := range s.virtualServers(v) {
+			status := vs.Status
+			if !meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionReady) || int(status.RealServerCounts.Ready) != v.replicas {
+				return fmt.Errorf("%s is not Ready with %d pods: %v %+v", vs.Name, v.replicas, status.Conditions, status.RealServers)
+			}
+			vips = append(vips, string(vs.Spec.Addresses[0]))
+		}
+		if v.vips == nil && len(vips) == 2 {
+			v.vips = vips
+		}
+		if len(vips) != 2 || !slices.Equal(vips, v.vips) {
+			return fmt.Errorf("%s has the addresses %v, and had %v", v.name, vips, v.vips)
+		}
+	}
+	return nil
+}
+
+func (s *site) awaitSynced() {
+	for _, node := range s.Directors {
+		node.AwaitCondition(s.t, v1alpha1.ConditionConnectionsSynced, v1alpha1.ReasonSynced)
+	}
+}
+
+// followGuide runs a code block of docs/guides/backup.md. The low priority stands for another computer.
+func (s *site) followGuide(block, variables string) {
+	commands := rigtest.CodeBlock(s.t, network.BinDir+"/backup.md", "sh "+block)
+	const script = "set -e; cd /run; renice -n 19 -p $$; export HOME=/run PATH=$PATH:%s KUBECONFIG=%s %s\n%s"
+	rigtest.Sh(s.t, "", fmt.Sprintf(script, network.BinDir, network.Kubeconfig("admin"), variables, commands))
+}
+
+func pick[T any](s *site, from []T) T { return from[s.random.IntN(len(from))] }
