@@ -29,6 +29,9 @@ type LastHop struct {
 	// arrive on the same interface as those from directors, so only the source address identifies
 	// them.
 	Bridged []netip.Addr
+	// Vacated has the sorted addresses of each service's deleted pods. Their connections end, because another pod
+	// may get the address. No rule depends on it, so Equal ignores it.
+	Vacated map[ServiceKey][]netip.Addr
 }
 
 // ServicePorts holds the ports of the services that have more than one.

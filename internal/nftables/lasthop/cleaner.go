@@ -2,31 +2,60 @@ package lasthop
 
 import (
 	"fmt"
+	"reflect"
 	"sync"
-	"sync/atomic"
+	"time"
 )
 
-// cleaner deletes stale flows in the background. A dump of conntrack takes seconds on a busy node, and must not
-// delay the next change of the rules.
-type cleaner struct {
-	isStale atomic.Pointer[func(flow) bool]
+const (
+	// auditInterval is the least time between two dumps for the same desired state. They find the entries that
+	// packets have created during a change of the rules.
+	auditInterval = time.Minute
+	// auditPause multiplies the duration of a dump to get the time until an audit.
+	auditPause = 200
+)
 
-	mu sync.Mutex
-	// due means that another dump must begin.
-	due, running bool
-	failure      error
+// cleaner reconciles conntrack in the background. A dump takes seconds on a busy node, and must not delay the next
+// change of the rules.
+type cleaner struct {
+	mu      sync.Mutex
+	desired desiredFlows
+	// outdated means that no dump has been requested for desired, and due that a requested one has not begun.
+	outdated, due bool
+	running       bool
+	auditAt       time.Time
+	failure       error
 }
 
-// update starts a cleanup if more flows may be stale, or if the last one failed. It returns that failure.
-func (c *cleaner) update(ns int, moreStale bool) error {
+// expect sets the desired state. Call it before the rules change: a running dump must know a new pod before its
+// first flow. rewritten means that the rules may have been missing.
+func (c *cleaner) expect(next desiredFlows, rewritten bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if next.inherited == nil {
+		next.inherited = c.desired.inherited
+	}
+	c.outdated = c.outdated || rewritten || !reflect.DeepEqual(c.desired, next)
+	c.desired = next
+}
+
+// deleter deletes the flows that match. Unless all is set, it may skip those without DNAT.
+type deleter func(all bool, match func(flow) bool) error
+
+// reconcile starts a dump if one is needed, and returns the failure of the last one. Call it after the rules have changed.
+func (c *cleaner) reconcile(deleteFlows deleter) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	failure := c.failure
+	audit := len(c.desired.udp) > 0 && !c.running && time.Now().After(c.auditAt)
+	if c.outdated || failure != nil || audit {
+		c.due = !c.desired.empty()
+	}
+	c.outdated = false
 	c.failure = nil
-	c.due = c.due || moreStale || failure != nil
 	if c.due && !c.running {
 		c.running = true
-		go c.run(ns)
+		go c.run(deleteFlows)
 	}
 	if failure != nil {
 		return fmt.Errorf("deleting stale conntrack entries: %w", failure)
@@ -34,21 +63,28 @@ func (c *cleaner) update(ns int, moreStale bool) error {
 	return nil
 }
 
-func (c *cleaner) run(ns int) {
-	var err error
-	for c.next(err) {
-		err = deleteFlows(ns, func(f flow) bool { return (*c.isStale.Load())(f) })
-	}
-}
-
-// next records the result of a dump, and reports whether another one is due.
-func (c *cleaner) next(failure error) bool {
+func (c *cleaner) run(deleteFlows deleter) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.failure = failure
-	c.running = c.due
-	c.due = false
-	return c.running
+	for c.due {
+		c.due = false
+		all, start := len(c.desired.udp) > 0, time.Now()
+		c.mu.Unlock()
+		err := deleteFlows(all, c.isStale)
+		c.mu.Lock()
+		c.failure = err
+		c.auditAt = time.Now().Add(max(auditInterval, auditPause*time.Since(start)))
+	}
+	if c.failure == nil {
+		c.desired.inherited = nil
+	}
+	c.running = false
+}
+
+func (c *cleaner) isStale(f flow) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.desired.isStale(f)
 }
 
 // Cleaning reports whether Set has left stale flows that are still being deleted.

@@ -26,8 +26,8 @@ const (
 
 // flow is a conntrack entry.
 type flow struct {
-	// service is the original destination.
-	service netstate.ServiceKey
+	// service is the original destination, and origin the original source.
+	service, origin netstate.ServiceKey
 	// replier is the source of replies: the pod, if the destination was translated.
 	replier     netip.Addr
 	replierPort uint16
@@ -35,15 +35,15 @@ type flow struct {
 	established bool
 }
 
-// deleteFlows deletes the DNAT flows that match.
-func deleteFlows(ns int, match func(flow) bool) error {
-	writer, err := nft.Namespace{NetNS: ns}.Dial()
+// deleteFlows is a deleter.
+func (h *LastHop) deleteFlows(all bool, match func(flow) bool) error {
+	writer, err := nft.Namespace{NetNS: h.NetNS}.Dial()
 	if err != nil {
 		return err
 	}
 	defer writer.Close() //nolint:errcheck // every deletion was acknowledged
 	var failure error
-	err = eachFlow(ns, func(f flow, message []byte) {
+	err = eachFlow(h.NetNS, all, func(f flow, message []byte) {
 		if match(f) {
 			failure = cmp.Or(failure, deleteFlow(writer, message))
 		}
@@ -51,9 +51,9 @@ func deleteFlows(ns int, match func(flow) bool) error {
 	return cmp.Or(err, failure)
 }
 
-// eachFlow visits the DNAT flows. It streams the table and retains no flows, because a busy node
+// eachFlow visits the DNAT flows, or all. It streams the table and retains no flows, because a busy node
 // tracks millions. On a kernel without nf_conntrack_netlink it visits none.
-func eachFlow(ns int, visit func(f flow, message []byte)) error {
+func eachFlow(ns int, all bool, visit func(f flow, message []byte)) error {
 	at := netns.None()
 	if ns != 0 {
 		at = netns.NsHandle(ns)
@@ -69,8 +69,10 @@ func eachFlow(ns int, visit func(f flow, message []byte)) error {
 	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_CTNETLINK<<8|nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP)
 	request.Sockets = map[int]*nl.SocketHandle{unix.NETLINK_NETFILTER: {Socket: reader}}
 	request.AddData(&nl.Nfgenmsg{NfgenFamily: unix.AF_UNSPEC, Version: nl.NFNETLINK_V0})
-	request.AddData(nl.NewRtAttr(nl.CTA_STATUS, nl.BEUint32Attr(nft.StatusDNAT)))
-	request.AddData(nl.NewRtAttr(ctaStatusMask, nl.BEUint32Attr(nft.StatusDNAT)))
+	if !all {
+		request.AddData(nl.NewRtAttr(nl.CTA_STATUS, nl.BEUint32Attr(nft.StatusDNAT)))
+		request.AddData(nl.NewRtAttr(ctaStatusMask, nl.BEUint32Attr(nft.StatusDNAT)))
+	}
 	err = request.ExecuteIter(unix.NETLINK_NETFILTER, 0, func(message []byte) bool {
 		if f, ok := parseFlow(message); ok {
 			visit(f, message)
@@ -124,6 +126,7 @@ func parseFlow(message []byte) (flow, bool) {
 	}
 	f := flow{
 		service: netstate.ServiceKey{Key: netstate.Key{Addr: original.dest}, Protocol: original.protocol, Port: original.destPort},
+		origin:  netstate.ServiceKey{Key: netstate.Key{Addr: original.source}, Protocol: original.protocol, Port: original.sourcePort},
 		replier: reply.source, replierPort: reply.sourcePort, established: len(tcpState) == 1 && tcpState[0] == nl.TCP_CONNTRACK_ESTABLISHED,
 	}
 	return f, attributes.Err() == nil && original.dest.IsValid() && reply.source.IsValid()

@@ -2,75 +2,83 @@ package lasthop
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// staleFlows selects the conntrack entries to delete. Conntrack would otherwise keep a flow on its
-// pod for as long as the client sends. It has an entry for each single port, and for the first port of
-// each range.
-type staleFlows map[netstate.ServiceKey]staleFilter
+// Rules see only the first packet of a flow. Conntrack then keeps the flow on its path for as long as the client
+// sends, and a UDP client with a fixed source port (syslog, RADIUS) never starts a new one. So, like kube-proxy, the
+// agent deletes each UDP entry that today's rules would not create. Other connections cannot move, and are deleted
+// only to end them.
 
-// staleFilter selects the stale flows of one service.
-type staleFilter struct {
-	// inverted selects the flows to all other pods instead of those to pods. It is set for UDP,
-	// where a client with a fixed source port (syslog, RADIUS) never starts a new flow.
-	inverted bool
-	pods     map[netip.Addr]bool
+// desiredFlows is the desired state of conntrack.
+type desiredFlows struct {
+	// Both maps have a key for each single port, and for the first port of each range.
+	udp   map[netstate.ServiceKey]udpTargets
+	ended map[netstate.ServiceKey][]netip.Addr
+	// inherited are the VIPs of an earlier process's table, whose services may no longer exist.
+	inherited map[netip.Addr]bool
+	ranges    rangeIndex
 }
 
-func staleFlowsOf(hop netstate.LastHop) staleFlows {
-	all := staleFlows{}
+// udpTargets are the backends to which the rules translate the flows of one service.
+type udpTargets struct {
+	// pods has port 0 if flows keep their port. Without pods, flows stay untranslated.
+	pods []netip.AddrPort
+	// open means that other programs' rules may choose a pod, as for a NodePort.
+	open bool
+}
+
+// desiredFlowsOf ignores failed pods that are not in used: every new pod starts out unready, and a dump of conntrack takes
+// seconds on a busy node.
+func desiredFlowsOf(hop netstate.LastHop, used map[netip.Addr]bool) desiredFlows {
+	d := desiredFlows{udp: map[netstate.ServiceKey]udpTargets{}, ended: map[netstate.ServiceKey][]netip.Addr{}, ranges: indexRanges(hop.Ports)}
 	for service := range hop.Delivered {
+		backends := hop.Services[service]
+		ended := slices.DeleteFunc(slices.Clone(backends.Failed), func(pod netip.Addr) bool { return !used[pod] })
+		ended = append(ended, hop.Vacated[service]...)
 		for _, ports := range hop.Ports.Of(service) {
-			if filter := newStaleFilter(ports.Protocol, hop.Services[service]); filter.inverted || len(filter.pods) > 0 {
-				all[netstate.ServiceKey{Key: service.Key, Protocol: ports.Protocol, Port: ports.First}] = filter
+			key := netstate.ServiceKey{Key: service.Key, Protocol: ports.Protocol, Port: ports.First}
+			if ports.Protocol == netstate.UDP {
+				d.udp[key] = udpTargetsOf(backends)
+			}
+			if len(ended) > 0 {
+				d.ended[key] = ended
 			}
 		}
 	}
-	return all
+	return d
 }
 
-func newStaleFilter(protocol netstate.Protocol, backends netstate.Backends) staleFilter {
-	// The pods behind a NodePort are unknown, so their flows must not count as stale.
-	filter := staleFilter{inverted: protocol == netstate.UDP && (!backends.Node || backends.Diverted), pods: map[netip.Addr]bool{}}
-	if filter.inverted {
-		for _, pod := range backends.Preferred() {
-			filter.pods[pod.Addr] = true
-		}
-	} else {
-		for _, pod := range backends.Failed {
-			filter.pods[pod] = true
-		}
+func udpTargetsOf(backends netstate.Backends) udpTargets {
+	targets := udpTargets{open: backends.Node && !backends.Diverted}
+	for _, pod := range backends.Preferred() {
+		targets.pods = append(targets.pods, netip.AddrPortFrom(pod.Addr, pod.Port))
 	}
-	return filter
+	return targets
 }
 
-// grewSince reports whether flows may be stale that were not in the previous state, which is nil if
-// unknown. Only pods that have received connections count: every new pod starts out unready, and
-// dumping conntrack takes seconds on a busy node.
-func (s staleFlows) grewSince(before *netstate.LastHop, usedPods map[netip.Addr]bool) bool {
-	if before == nil {
-		return len(s) > 0
-	}
-	previous := staleFlowsOf(*before)
-	for service, filter := range s {
-		more, less := filter.pods, previous[service].pods
-		if filter.inverted {
-			more, less = less, more
-		}
-		for pod := range more {
-			if !less[pod] && usedPods[pod] {
-				return true
-			}
-		}
-	}
-	return false
-}
+func (d desiredFlows) empty() bool { return len(d.udp)+len(d.ended)+len(d.inherited) == 0 }
 
-// matches reports whether a flow is stale. Once it is deleted, a UDP client moves to another pod
-// and a TCP client gets a reset.
-func (s staleFlows) matches(f flow) bool {
-	filter, has := s[f.service]
-	return has && f.replier != f.service.Key.Addr && filter.pods[f.replier] != filter.inverted
+// isStale reports whether to delete a flow. A UDP client then moves, and a TCP client gets a reset.
+func (d desiredFlows) isStale(f flow) bool {
+	if len(d.udp[d.ranges.normalize(flow{service: f.origin}).service].pods) > 0 {
+		// A late reply has created this entry. The client's packets would count as its replies, and pass no rule.
+		return true
+	}
+	f = d.ranges.normalize(f)
+	translated := f.replier != f.service.Key.Addr
+	targets, isUDPService := d.udp[f.service]
+	switch {
+	case !translated:
+		return len(targets.pods) > 0
+	case isUDPService && !targets.open:
+		return !slices.Contains(targets.pods, netip.AddrPortFrom(f.replier, f.replierPort)) &&
+			!slices.Contains(targets.pods, netip.AddrPortFrom(f.replier, 0))
+	case !isUDPService && f.service.Protocol == netstate.UDP:
+		return d.inherited[f.service.Key.Addr]
+	default:
+		return slices.Contains(d.ended[f.service], f.replier)
+	}
 }

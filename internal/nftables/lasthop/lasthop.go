@@ -35,17 +35,16 @@ type LastHop struct {
 	noReset bool
 	// missing are the modules that the kernel lacked when the table was last written from scratch.
 	missing nft.Modules
-	// needsFlowCleanup is set while conntrack may have stale flows that the cleaner was not told of.
-	needsFlowCleanup bool
-	cleaner          cleaner
-	// usedPods are the pods to which this process has ever forwarded connections.
+	cleaner cleaner
+	// usedPods are the pods to which this process or its predecessor may have forwarded connections. It is nil before
+	// the first Set.
 	usedPods map[netip.Addr]bool
 }
 
 // Set applies the desired state, atomically for each service. It replaces the table of an earlier
 // process, recreates a deleted table, and removes the table if the state is empty. Open connections
-// stay on their pods, except that those to failed pods end and UDP flows move away from removed
-// pods. That happens in the background, and the next call reports a failure.
+// stay on their pods, except that those to failed and deleted pods end, and UDP flows follow the
+// rules. That happens in the background, and the next call reports a failure.
 func (h *LastHop) Set(ctx context.Context, want netstate.LastHop) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -53,44 +52,73 @@ func (h *LastHop) Set(ctx context.Context, want netstate.LastHop) error {
 		return err
 	}
 	if len(want.Delivered)+len(want.Services) == 0 {
-		return h.remove()
+		h.expectFlows(want)
+		if err := h.remove(); err != nil {
+			return err
+		}
+		return h.cleaner.reconcile(h.deleteFlows)
 	}
 	want, err := h.supported(ctx, want)
 	if err != nil {
 		return err
 	}
-	stale := staleFlowsOf(want)
-	h.needsFlowCleanup = h.needsFlowCleanup || stale.grewSince(h.written, h.usedPods)
-	h.recordUsedPods(want)
-	// A running cleanup must know a new pod before its first flow.
-	ranges := indexRanges(want.Ports)
-	h.cleaner.isStale.Store(new(func(f flow) bool { return stale.matches(ranges.normalize(f)) }))
+	if h.written != nil && !h.Exists() {
+		h.written = nil
+	}
+	h.expectFlows(want)
 	if err := h.replace(want); err != nil {
 		return err
 	}
 	if err := h.offerIPv6ToNode(want); err != nil {
 		return fmt.Errorf("writing the rules for the node's own ports: %w", err)
 	}
-	err = h.cleaner.update(h.NetNS, h.needsFlowCleanup)
-	h.needsFlowCleanup = false
-	return err
+	return h.cleaner.reconcile(h.deleteFlows)
 }
 
-func (h *LastHop) recordUsedPods(want netstate.LastHop) {
+func (h *LastHop) expectFlows(want netstate.LastHop) {
+	var inherited map[netip.Addr]bool
 	if h.usedPods == nil {
+		inherited = h.listVIPs()
 		h.usedPods = map[netip.Addr]bool{}
+		for _, backends := range want.Services {
+			for _, pod := range backends.Failed {
+				h.usedPods[pod] = true
+			}
+		}
 	}
 	for _, backends := range want.Services {
 		for _, pod := range slices.Concat(backends.Pods, backends.Remote) {
 			h.usedPods[pod.Addr] = true
 		}
 	}
+	desired := desiredFlowsOf(want, h.usedPods)
+	desired.inherited = inherited
+	h.cleaner.expect(desired, h.written == nil)
+}
+
+// listVIPs returns the VIPs of the kernel's table, or nil without one.
+func (h *LastHop) listVIPs() map[netip.Addr]bool {
+	conn, err := h.namespace().Connect()
+	if err != nil {
+		return nil
+	}
+	vips := map[netip.Addr]bool{}
+	for _, f := range nft.Families {
+		elements, err := conn.GetSetElements(vipSet(f))
+		if err != nil {
+			return nil
+		}
+		for _, element := range elements {
+			vips[nft.ParseAddress(element.Key)] = true
+		}
+	}
+	return vips
 }
 
 // replace updates the table, or rewrites it if that is not possible.
 func (h *LastHop) replace(want netstate.LastHop) error {
 	// The update fails if another program deleted a part of the table.
-	if h.written != nil && h.Exists() && h.update(want) == nil {
+	if h.written != nil && h.update(want) == nil {
 		return nil
 	}
 	h.written = nil
