@@ -20,6 +20,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/removal"
 )
 
 var noon = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
@@ -113,15 +114,15 @@ func TestMembership(t *testing.T) {
 		},
 		"the pool is gone": {
 			objects: []client.Object{makeNode("lb-1", lvs)}, member: member{pool: "one", marked: true},
-			wantLeftAt: missingPoolGrace,
+			wantLeftAt: removal.PoolGracePeriod,
 		},
 		"the node object is gone": {
 			objects: []client.Object{one}, member: member{pool: "one", marked: true},
-			wantLeftAt: missingPoolGrace,
+			wantLeftAt: removal.PoolGracePeriod,
 		},
 		"an earlier process left something, and no pool selects the node": {
 			objects: []client.Object{makeNode("lb-1", nil), one}, member: member{marked: true},
-			wantLeftAt: missingPoolGrace,
+			wantLeftAt: removal.PoolGracePeriod,
 		},
 		"the pool is being removed": {
 			objects: []client.Object{makeNode("lb-1", lvs), ownPod, removedPool("set")}, member: member{pool: "one", marked: true},
@@ -176,7 +177,7 @@ func TestPoolRestoredWithinGraceIsNotLeft(t *testing.T) {
 	m := &Membership{Reader: c, Node: "lb-1", Member: local, Now: func() time.Time { return now }}
 	for range 3 {
 		reconcileMembership(t, m)
-		now = now.Add(missingPoolGrace - time.Second)
+		now = now.Add(removal.PoolGracePeriod - time.Second)
 		if err := c.Create(t.Context(), makePool("one", 0, nil)); err != nil {
 			t.Fatal(err)
 		}
@@ -209,7 +210,7 @@ func TestFailedLeaveIsRetried(t *testing.T) {
 	}
 	local.failed = nil
 	reconcileMembership(t, m)
-	now = now.Add(missingPoolGrace)
+	now = now.Add(removal.PoolGracePeriod)
 	reconcileMembership(t, m)
 	if local.left != 2 || local.marked {
 		t.Errorf("left %d times, marked: %t", local.left, local.marked)

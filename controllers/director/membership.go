@@ -25,11 +25,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/removal"
 )
-
-// missingPoolGrace is how long a director keeps running after its pool is deleted, so that an
-// accidental `kubectl delete` can be undone without an outage.
-const missingPoolGrace = 30 * time.Second
 
 // successorInterval is how often a director that must stay checks for a successor.
 const successorInterval = 5 * time.Second
@@ -110,7 +107,7 @@ func (m *Membership) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 	return reconcile.Result{}, nil
 }
 
-// leave leaves the pool. It waits for missingPoolGrace if the pool or the Node was deleted, which
+// leave leaves the pool. It waits for removal.PoolGracePeriod if the pool or the Node was deleted, which
 // may be a mistake, or if an earlier process left state of an unknown pool.
 func (m *Membership) leave(ctx context.Context, current string) (reconcile.Result, error) {
 	missing, err := m.missing(ctx, current)
@@ -121,7 +118,7 @@ func (m *Membership) leave(ctx context.Context, current string) (reconcile.Resul
 		if m.missingSince.IsZero() {
 			m.missingSince = m.Now()
 		}
-		if left := missingPoolGrace - m.Now().Sub(m.missingSince); left > 0 {
+		if left := removal.PoolGracePeriod - m.Now().Sub(m.missingSince); left > 0 {
 			return reconcile.Result{RequeueAfter: left}, nil
 		}
 	}

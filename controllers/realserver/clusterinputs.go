@@ -28,6 +28,8 @@ type clusterInputs struct {
 	capabilities []v1alpha1.Capability
 	// poolsRemoved means that no pool is left, as at the end of an uninstallation.
 	poolsRemoved bool
+	// markedPools exist, but were dropped from cluster because they are marked for removal.
+	markedPools []string
 }
 
 // clusterCache keeps the clusterInputs between reconciles. Their cost grows with the cluster, and most events concern a pod.
@@ -36,19 +38,22 @@ type clusterCache struct {
 	watched  bool
 	outdated atomic.Bool
 	kept     clusterInputs
-	readAt   time.Time
+	expires  time.Time
+	pools    deletedPools
 }
 
 func (c *clusterCache) get(ctx context.Context, reader client.Reader, now time.Time) (_ clusterInputs, err error) {
 	outdated := c.outdated.Swap(false)
-	if c.watched && !outdated && now.Sub(c.readAt) < resyncInterval {
+	if c.watched && !outdated && now.Before(c.expires) {
 		return c.kept, nil
 	}
-	c.readAt = now
 	if c.kept, err = readCluster(ctx, reader); err != nil {
 		c.outdated.Store(true)
+		return c.kept, err
 	}
-	return c.kept, err
+	c.pools.restore(ctx, &c.kept, now)
+	c.expires = now.Add(soonest(resyncInterval, c.pools.nextExpiry(now)))
+	return c.kept, nil
 }
 
 // changed records the event of an object.
@@ -92,6 +97,7 @@ func (in *clusterInputs) dropRemovedPools(ctx context.Context) {
 		})
 		if pool.Annotations[v1alpha1.AnnotationRemoval] != "" && !live {
 			in.cluster.Delete(ctx, pool)
+			in.markedPools = append(in.markedPools, pool.Name)
 		}
 	}
 	in.poolsRemoved = len(in.cluster.Pools()) == 0

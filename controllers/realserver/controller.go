@@ -114,7 +114,8 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 	if err := errors.Join(vipsErr, forwardErr, writeErr); err != nil {
 		return reconcile.Result{}, err
 	}
-	return reconcile.Result{RequeueAfter: soonest(resyncInterval, vipsWait, forwardWait, c.startupEnd.Sub(c.Now()))}, nil
+	wait := soonest(resyncInterval, vipsWait, forwardWait, c.startupEnd.Sub(c.Now()), c.cluster.pools.nextExpiry(c.Now()))
+	return reconcile.Result{RequeueAfter: wait}, nil
 }
 
 func (c *Controller) read(ctx context.Context, reader client.Reader, cluster clusterInputs) (*inputs, error) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -19,7 +18,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
-	"github.com/lvs-operator/lvs-operator/internal/removal"
 )
 
 // startupPollInterval is how often health checks are polled during startup. A first failure does
@@ -69,8 +67,9 @@ type Forwarder struct {
 	OnApplied func(nodeplan.Plan)
 
 	last      lastSync
-	guard     removal.Guard
+	removals  serviceRemovals
 	linger    lingerTracker
+	vacancies vacancyTracker
 	checks    podChecks
 	senders   tunnelSenders
 	cilium    ciliumMonitor
@@ -106,8 +105,9 @@ func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, s
 			return 0, err
 		}
 	}
-	guardWait, guardErr := f.delayRemovals(ctx, &next, planLive)
+	guardWait, guardErr := f.removals.delay(ctx, in, f.last.applied, &next, planLive, f.Now())
 	hop, tunneled, lingerWait := f.linger.update(f.last.applied, next, f.Now())
+	hop.Vacated = f.vacancies.update(in, next, f.Now())
 	tunnelErr := f.prepareRoutes(ctx, in, &hop, tunneled)
 	if err := f.LastHop.Set(ctx, hop); err != nil {
 		return 0, errors.Join(err, tunnelErr)
@@ -149,33 +149,6 @@ func (f *Forwarder) plan(in *inputs) nodeplan.Plan {
 		all.Add(plan.ForNode(s, observed))
 	}
 	return all
-}
-
-// delayRemovals adds to next the applied services that the guard does not allow to be removed yet.
-func (f *Forwarder) delayRemovals(ctx context.Context, next *nodeplan.Plan, planLive func() (nodeplan.Plan, error)) (time.Duration, error) {
-	removed := pendingRemovals[netstate.ServiceKey]{kind: "services", total: len(f.last.applied.Services)}
-	for service := range f.last.applied.Services {
-		if _, stays := next.Services[service]; !stays {
-			removed.entries, removed.affected = append(removed.entries, service), removed.affected+1
-		}
-	}
-	removed.listLive = func() (func(netstate.ServiceKey) bool, error) {
-		live, err := planLive()
-		return func(service netstate.ServiceKey) bool { _, ok := live.Services[service]; return ok }, err
-	}
-	retained, wait, err := removed.retained(ctx, &f.guard, f.Now())
-	for _, service := range retained {
-		next.CopyService(f.last.applied, service)
-		if _, tunneled := f.last.applied.Tunneled[service.Key.Addr]; tunneled {
-			next.Tunneled[service.Key.Addr] = struct{}{}
-		}
-	}
-	if len(retained) > 0 {
-		maps.Copy(next.VirtualServers, f.last.applied.VirtualServers)
-		maps.Copy(next.Pods, f.last.applied.Pods)
-		maps.Copy(next.Endpoints, f.last.applied.Endpoints)
-	}
-	return wait, err
 }
 
 // prepareRoutes sets up tunnels and reply routes, and records the result in hop. It returns only a

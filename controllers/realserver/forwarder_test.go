@@ -84,11 +84,6 @@ func TestNodeForwardsToRoutedPods(t *testing.T) {
 	// Directors may not have seen the deletion yet.
 	f.delete(web)
 	f.reconcileAfter(0)
-	if h.pods() != 1 {
-		t.Error("a mass removal was not delayed")
-	}
-	f.reconcileAfter(removal.BatchWindow)
-	f.reconcileAfter(removal.ConfirmDelay)
 	if h.pods() != 0 || len(h.last.Delivered) != 1 || len(f.forwardedServers()) != 1 {
 		t.Errorf("%d backends, %d delivered services, status.virtualServers = %v; want only a lingering service", h.pods(), len(h.last.Delivered), f.forwardedServers())
 	}

@@ -33,6 +33,7 @@ type inputs struct {
 	// pods and planPods are the node's pods in two forms, with the same indexes.
 	pods     []corev1.Pod
 	planPods []plan.Pod
+	index    podIndex
 	// endpoints are the node's pods, and remote the ready pods of other nodes, by Service.
 	endpoints, remote map[types.NamespacedName][]plan.Endpoint
 	// snapshots is the result of buildSnapshots.
@@ -49,6 +50,7 @@ func (in *inputs) read(ctx context.Context, reader client.Reader) error {
 		in.planPods = append(in.planPods, snapshot.PlanPod(&pods.Items[i]))
 	}
 	in.pods = pods.Items
+	in.index = indexPods(in.planPods)
 	if err := in.readEndpoints(ctx, reader); err != nil {
 		return err
 	}
@@ -126,9 +128,8 @@ func (in *inputs) buildSnapshots() (snapshots []plan.Snapshot) {
 		site.Reserved[prefix.Addr()] = "an address of node " + in.node
 	}
 	var reserved map[netip.Addr]string
-	index := indexPods(in.planPods)
 	covered := map[types.NamespacedName]bool{}
-	for _, vs := range in.relevantServers(index) {
+	for _, vs := range in.relevantServers() {
 		keys := plan.Keys(vs)
 		if covered[client.ObjectKeyFromObject(vs)] || len(keys) == 0 {
 			continue
@@ -147,7 +148,7 @@ func (in *inputs) buildSnapshots() (snapshots []plan.Snapshot) {
 			LocalNode:    plan.LocalNode{ServiceDNAT: slices.Contains(in.capabilities, v1alpha1.CapabilityServiceDNAT)},
 			ControlPlane: group.ControlPlane,
 		}
-		s.Pods, s.Endpoints = index.candidates(s.VirtualServers, in.endpoints), in.endpoints
+		s.Pods, s.Endpoints = in.index.candidates(s.VirtualServers, in.endpoints), in.endpoints
 		if own, found := group.NodeObjects.Servers[in.node]; found {
 			s.NodeObjects.Servers = map[string]plan.Pod{in.node: own}
 		}
@@ -158,7 +159,7 @@ func (in *inputs) buildSnapshots() (snapshots []plan.Snapshot) {
 
 // relevantServers returns the VirtualServers that can select the node or one of its pods. It adds the first of each
 // pool in the pods' namespaces, because a pod that is no longer selected still replies through that pool's networks.
-func (in *inputs) relevantServers(index podIndex) (relevant []*v1alpha1.VirtualServer) {
+func (in *inputs) relevantServers() (relevant []*v1alpha1.VirtualServer) {
 	local, pools := in.localNamespaces(), sets.New[string]()
 	for i := range in.servers {
 		vs := &in.servers[i]
@@ -167,7 +168,7 @@ func (in *inputs) relevantServers(index podIndex) (relevant []*v1alpha1.VirtualS
 		if !selectsNodes && !besidePods {
 			continue
 		}
-		if selectsNodes || !pools.Has(vs.Spec.DirectorPoolName) || len(index.candidates(in.servers[i:i+1], in.endpoints)) > 0 {
+		if selectsNodes || !pools.Has(vs.Spec.DirectorPoolName) || len(in.index.candidates(in.servers[i:i+1], in.endpoints)) > 0 {
 			relevant = append(relevant, vs)
 			pools.Insert(vs.Spec.DirectorPoolName)
 		}

@@ -109,7 +109,7 @@ func (v *AgentView) addPods(
 			entry.Service.Port = p.Number
 			entry.Port = cmp.Or(key.Port, p.Number)
 			result.Endpoints[entry] = nodeplan.Endpoint{
-				VirtualServer: vs.Name, VirtualServerUID: uid, Service: vs.Selection.Service, Pod: c.pod.Name.Name, EndPort: p.End,
+				VirtualServer: vs.Name, VirtualServerUID: uid, Service: vs.Selection.Service, Pod: c.pod.Name.Name, PodUID: c.uid, EndPort: p.End,
 			}
 		}
 		if c.rank() == nodeplan.Excluded {

@@ -13,6 +13,9 @@ const (
 	// ConfirmDelay is how long a mass removal waits for its confirmation, and the interval between
 	// attempts to confirm it.
 	ConfirmDelay = 10 * time.Second
+	// PoolGracePeriod is how long directors and agents keep using a deleted pool, so that an accidental
+	// kubectl delete can be undone without an outage.
+	PoolGracePeriod = 30 * time.Second
 )
 
 // Action is the caller's next step for its pending removals.

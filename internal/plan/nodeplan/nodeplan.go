@@ -47,6 +47,7 @@ type Endpoint struct {
 	VirtualServer    types.NamespacedName
 	VirtualServerUID types.UID
 	Service, Pod     string
+	PodUID           types.UID
 	// EndPort is the last port of a range, or 0. The endpoint's key has the first.
 	EndPort uint16
 }
