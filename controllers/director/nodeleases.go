@@ -10,6 +10,8 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 )
 
 // NodeLeases reads the Leases that kubelets renew. Nodes come from the Cache.
@@ -22,12 +24,13 @@ func (n NodeLeases) RenewedAt(ctx context.Context, addr netip.Addr) (time.Time, 
 		return time.Time{}, fmt.Errorf("listing nodes: %w", err)
 	}
 	isAddr := func(a corev1.NodeAddress) bool { return a.Address == addr.String() }
-	i := slices.IndexFunc(nodes.Items, func(node corev1.Node) bool { return slices.ContainsFunc(node.Status.Addresses, isAddr) })
-	if i < 0 {
+	owners := slices.DeleteFunc(nodes.Items, func(node corev1.Node) bool { return !slices.ContainsFunc(node.Status.Addresses, isAddr) })
+	if len(owners) == 0 {
 		return time.Time{}, nil
 	}
+	latest := slices.MaxFunc(owners, func(a, b corev1.Node) int { return snapshot.ReadySince(&a).Compare(snapshot.ReadySince(&b)) })
 	var lease coordinationv1.Lease
-	key := client.ObjectKey{Namespace: corev1.NamespaceNodeLease, Name: nodes.Items[i].Name}
+	key := client.ObjectKey{Namespace: corev1.NamespaceNodeLease, Name: latest.Name}
 	if err := n.Live.Get(ctx, key, &lease); err != nil {
 		return time.Time{}, fmt.Errorf("reading the Lease of node %s: %w", key.Name, err)
 	}

@@ -22,6 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 )
 
@@ -121,7 +122,7 @@ func listCluster(ctx context.Context, reader client.Reader) (clusterState, error
 func (v clusterState) peersOf(self string, pool *v1alpha1.DirectorPool) (others []peers.Peer) {
 	for i := range v.directors {
 		director := &v.directors[i]
-		if director.Spec.DirectorPoolName != pool.Name || director.Name == self {
+		if director.Spec.DirectorPoolName != pool.Name || director.Name == self || v.replaced(director) {
 			continue
 		}
 		peer := peerOf(director)
@@ -139,6 +140,23 @@ func (v clusterState) peersOf(self string, pool *v1alpha1.DirectorPool) (others 
 	}
 	slices.SortFunc(others, func(a, b peers.Peer) int { return cmp.Compare(a.Node, b.Node) })
 	return others
+}
+
+// replaced reports whether a director's address has passed to the director of a later Node. Probes and gossip for
+// the former would reach the latter.
+func (v clusterState) replaced(director *v1alpha1.Director) bool {
+	addressOf := func(d *v1alpha1.Director) string { return cmp.Or(d.Status.Address, d.Status.IPv6Address) }
+	readySince := func(d *v1alpha1.Director) time.Time {
+		return snapshot.ReadySince(cmp.Or(v.node(d.Name), &corev1.Node{}))
+	}
+	for i := range v.directors {
+		other := &v.directors[i]
+		samePlace := other.Spec.DirectorPoolName == director.Spec.DirectorPoolName && addressOf(other) == addressOf(director)
+		if samePlace && addressOf(director) != "" && readySince(other).After(readySince(director)) {
+			return true
+		}
+	}
+	return false
 }
 
 func (v clusterState) node(name string) *corev1.Node {

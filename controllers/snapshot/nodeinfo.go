@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -20,13 +21,26 @@ type nodeInfo struct {
 	// internal has the addresses of type InternalIP, and external those of all other types.
 	internal, external []netip.Addr
 	// state is the value of v1alpha1.AnnotationState, if hasState is set.
-	state    string
-	hasState bool
-	server   plan.Pod
+	state      string
+	hasState   bool
+	server     plan.Pod
+	readySince time.Time
+}
+
+// ReadySince returns when a Node last became Ready, or the zero time if it is not. If several Nodes have one
+// address, the one with the latest time has replaced the others.
+func ReadySince(node *corev1.Node) time.Time {
+	for _, condition := range node.Status.Conditions {
+		if condition.Type == corev1.NodeReady && condition.Status == corev1.ConditionTrue {
+			// The clock of a new machine may be behind.
+			return slices.MaxFunc([]time.Time{node.CreationTimestamp.Time, condition.LastTransitionTime.Time}, time.Time.Compare)
+		}
+	}
+	return time.Time{}
 }
 
 func parseNode(node *corev1.Node) nodeInfo {
-	var info nodeInfo
+	info := nodeInfo{readySince: ReadySince(node)}
 	info.state, info.hasState = node.Annotations[v1alpha1.AnnotationState]
 	for _, address := range node.Status.Addresses {
 		addr, err := netip.ParseAddr(address.Address)

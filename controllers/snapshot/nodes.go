@@ -199,7 +199,8 @@ func (n *NodeStore) updateNode(node *corev1.Node, exists bool) nodeChange {
 	}
 	setOrDelete(n.nodes, node.Name, info, exists)
 	var change nodeChange
-	if !slices.Equal(old.internal, info.internal) {
+	successionChanged := !old.readySince.Equal(info.readySince) && len(n.withRivals(node.Name)) > 1
+	if !slices.Equal(old.internal, info.internal) || successionChanged {
 		change.rerouted = []string{node.Name}
 	}
 	if !reflect.DeepEqual(old.server, info.server) {
@@ -311,7 +312,10 @@ func (n *NodeStore) directorsOf(pool string) poolDirectors {
 			continue
 		}
 		for _, addr := range d.addrs {
-			summary.byAddress[addr] = name
+			// The Director of a replaced node has its successor's addresses, and is not ready.
+			if summary.byAddress[addr] == "" || d.notReady == "" {
+				summary.byAddress[addr] = name
+			}
 		}
 		if d.notReady != "" {
 			summary.notReady[name] = d.notReady

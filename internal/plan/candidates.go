@@ -15,6 +15,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan/forwarding"
 	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
+	"github.com/lvs-operator/lvs-operator/internal/plan/topology"
 )
 
 // source is the origin of a candidate. If several yield the same address, the lowest value wins:
@@ -127,8 +128,8 @@ type resolver struct {
 	routes   map[netip.Addr]route
 	// replyLinks are the interfaces on which tunneled pods reply to the director's own pods.
 	replyLinks []string
-	// nodeNames caches nodesAt.
-	nodeNames map[netip.Addr][]string
+	// rivals is nil until it is needed.
+	rivals *topology.Rivals
 }
 
 func newResolver(s *Snapshot, admitter *admission.Admitter) *resolver {

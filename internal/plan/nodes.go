@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -65,7 +64,7 @@ func (r *resolver) checkRoute(node string, route topology.Route) *admission.Deni
 	const reason = v1alpha1.ReasonNotAdjacent
 	switch {
 	case route.Delivery.IsValid():
-		return r.checkUnique(route.Delivery)
+		return r.checkUnique(node, route)
 	case len(r.snapshot.Networks) == 0:
 		return admission.Deny(reason, "no director has reported its network yet")
 	case r.hasDirector(node):
@@ -75,14 +74,20 @@ func (r *resolver) checkRoute(node string, route topology.Route) *admission.Deni
 		return admission.Deny(reason,
 			"node %s is outside the directors' network and has no InternalIP of the VIP's IP family to tunnel to", node)
 	default:
-		return nil
+		return r.checkUnique(node, route)
 	}
 }
 
-func (r *resolver) checkUnique(delivery netip.Addr) *admission.Denial {
-	if others := r.nodesAt(delivery); len(others) > 1 {
-		return admission.Deny(v1alpha1.ReasonNotAdjacent,
-			"the addresses of nodes %s differ only in the first 4 bits, which directors ignore; renumber one node", strings.Join(others, " and "))
+func (r *resolver) checkUnique(node string, route topology.Route) *admission.Denial {
+	if r.rivals == nil {
+		nodes := make(map[string]topology.Node, len(r.snapshot.Nodes))
+		for name, other := range r.snapshot.Nodes {
+			nodes[name] = other.addresses()
+		}
+		r.rivals = r.snapshot.topology().Rivals(nodes)
+	}
+	if problem := r.rivals.Problem(node, route); problem != "" {
+		return admission.Deny(v1alpha1.ReasonNotAdjacent, "%s", problem)
 	}
 	return nil
 }
@@ -95,22 +100,6 @@ func (r *resolver) hasDirector(node string) bool {
 		}
 	}
 	return false
-}
-
-// nodesAt returns the sorted names of the nodes that have the given netstate.DeliveryAddress.
-func (r *resolver) nodesAt(addr netip.Addr) []string {
-	if r.nodeNames == nil {
-		r.nodeNames = map[netip.Addr][]string{}
-		for name, node := range r.snapshot.Nodes {
-			for _, to := range r.snapshot.topology().Deliveries(node.addresses()) {
-				r.nodeNames[to] = append(r.nodeNames[to], name)
-			}
-		}
-		for _, names := range r.nodeNames {
-			slices.Sort(names)
-		}
-	}
-	return r.nodeNames[addr]
 }
 
 // excludeDirectors excludes real servers that are directors if any pod is reached through its node.

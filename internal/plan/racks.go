@@ -18,7 +18,7 @@ func (s *Snapshot) topology() topology.Topology {
 }
 
 func (n Node) addresses() topology.Node {
-	return topology.Node{Addresses: n.Addresses, Internal: n.Internal}
+	return topology.Node{Addresses: n.Addresses, Internal: n.Internal, ReadySince: n.ReadySince}
 }
 
 // setRacks records whether a service needs a director beside its servers, and whether this one is.

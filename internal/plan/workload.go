@@ -2,6 +2,7 @@ package plan
 
 import (
 	"net/netip"
+	"time"
 
 	"k8s.io/apimachinery/pkg/types"
 
@@ -39,6 +40,8 @@ type Node struct {
 	Addresses []netip.Addr
 	// Internal are the InternalIP addresses of the Node object.
 	Internal []netip.Addr
+	// ReadySince is zero if the Node is not Ready.
+	ReadySince time.Time
 	// Forwards is the set of VirtualServers whose connections the node forwards.
 	Forwards map[types.NamespacedName]struct{}
 	// Pods is the set of pods that the agent has found for those VirtualServers.

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
@@ -22,7 +23,11 @@ type Topology struct {
 }
 
 // Node has a node's own addresses, and the InternalIP addresses of its Node object.
-type Node struct{ Addresses, Internal []netip.Addr }
+type Node struct {
+	Addresses, Internal []netip.Addr
+	// ReadySince is zero if the Node is not Ready.
+	ReadySince time.Time
+}
 
 // Route is the way to a node.
 type Route struct {
