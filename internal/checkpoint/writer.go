@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/platform/backoff"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -52,7 +53,7 @@ func (w *Writer) Close() error {
 }
 
 func (w *Writer) run() {
-	backoff := w.interval
+	delays := backoff.New(w.interval, max(w.interval, maxBackoff))
 	for {
 		select {
 		case <-w.closing:
@@ -63,13 +64,12 @@ func (w *Writer) run() {
 		start := time.Now()
 		w.save()
 		if w.last == nil {
-			backoff = w.interval
+			delays.Reset()
 		}
 		select {
 		case <-w.closing:
-		case <-time.After(max(backoff, restFactor*time.Since(start))):
+		case <-time.After(max(delays.Next(), restFactor*time.Since(start))):
 		}
-		backoff = min(2*backoff, max(w.interval, maxBackoff))
 	}
 }
 

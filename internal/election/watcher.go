@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"github.com/lvs-operator/lvs-operator/internal/platform/backoff"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -40,27 +41,26 @@ const (
 
 func (w *watcher) run(ctx context.Context) {
 	defer w.reads.Wait()
-	for retries := 0; ctx.Err() == nil; retries++ {
+	retries := backoff.New(minBackoff, maxBackoff)
+	for ctx.Err() == nil {
 		started := w.now()
 		requested := w.session(ctx)
 		if w.now().Sub(started) >= stableSession {
-			retries = 0
+			retries.Reset()
 		}
-		if backoff := w.backoff(retries, requested); backoff > 0 {
-			wakeup.Sleep(ctx, backoff)
+		if pause := w.pause(retries.Next(), requested); pause > 0 {
+			wakeup.Sleep(ctx, pause)
 		}
 	}
 }
 
-// backoff returns the pause before the next session. It grows exponentially, with jitter, up to
-// maxBackoff or the renewal interval. The first requested reread is immediate.
-func (w *watcher) backoff(retries int, requested bool) time.Duration {
-	if requested && retries == 0 {
+// pause limits a backoff to the renewal interval, and adds jitter. The first requested reread is immediate.
+func (w *watcher) pause(delay time.Duration, requested bool) time.Duration {
+	if requested && delay == minBackoff {
 		return 0
 	}
-	limit := max(min(maxBackoff, w.minDuration()/3), minBackoff)
-	backoff := min(minBackoff<<min(retries, 10), limit)
-	return max(minBackoff, backoff/2+time.Duration(w.jitter()*float64(backoff/2)))
+	delay = min(delay, w.minDuration()/3)
+	return max(minBackoff, delay/2+time.Duration(w.jitter()*float64(delay/2)))
 }
 
 // session reads the Lease and watches it. It reports whether a reread ended the watch.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
+	"github.com/lvs-operator/lvs-operator/internal/platform/backoff"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -69,7 +70,7 @@ type Reconciler struct {
 	// conflicts and lastError suppress repeated log messages.
 	conflicts []string
 	lastError string
-	backoff   time.Duration // 0 after a successful check
+	retries   *backoff.Backoff // nil after a successful check
 }
 
 // SetUp configures the host once. It changes nothing if the host has Conflicts, and undoes its
@@ -143,8 +144,8 @@ func (r *Reconciler) watch(ctx context.Context) <-chan netdev.Link {
 // earlyCheck fires when a retry is due or the desired state expires. It is nil if neither applies.
 func (r *Reconciler) earlyCheck(desired Desired) <-chan time.Time {
 	switch {
-	case r.backoff > 0:
-		return time.After(r.backoff)
+	case r.retries != nil:
+		return time.After(r.retries.Next())
 	case !desired.Until.IsZero():
 		return time.After(max(time.Until(desired.Until), time.Nanosecond))
 	}
@@ -209,10 +210,12 @@ func (r *Reconciler) logConflicts(conflicts []string) {
 // recordResult updates the backoff, and logs err unless it repeats the previous error.
 func (r *Reconciler) recordResult(err error) {
 	if err == nil {
-		r.lastError, r.backoff = "", 0
+		r.lastError, r.retries = "", nil
 		return
 	}
-	r.backoff = min(max(2*r.backoff, minBackoff), r.Interval)
+	if r.retries == nil {
+		r.retries = backoff.New(minBackoff, r.Interval)
+	}
 	if text := err.Error(); text != r.lastError {
 		r.Log.Error("Failed to repair the real server configuration; retrying", "error", err)
 		r.lastError = text

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/failstatic"
+	"github.com/lvs-operator/lvs-operator/internal/platform/backoff"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -117,7 +118,8 @@ func (a *Armer) Run(ctx context.Context) error {
 	renew := time.NewTicker(renewInterval)
 	defer renew.Stop()
 	a.Repair()
-	for retry := minRetry; ; {
+	retries := backoff.New(minRetry, maxRetry)
+	for {
 		select {
 		case <-ctx.Done():
 			return a.finish()
@@ -138,12 +140,11 @@ func (a *Armer) Run(ctx context.Context) error {
 		}
 		err := a.reconcile()
 		if err == nil {
-			retry = minRetry
+			retries.Reset()
 			continue
 		}
 		a.env.RetryLog.Warn("Failed to let the kernel answer for VIPs while the director is down; retrying", "error", err)
-		wakeup.Sleep(ctx, retry)
-		retry = min(2*retry, maxRetry)
+		wakeup.Sleep(ctx, retries.Next())
 		a.Repair()
 	}
 }

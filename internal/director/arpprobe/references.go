@@ -10,6 +10,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/platform/backoff"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -83,11 +84,12 @@ func (p *Prober) setReferences(hosts []netip.Addr) {
 // watchReferences learns which hosts answer while the network is healthy, until ctx ends.
 func (p *Prober) watchReferences(ctx context.Context, network Network) {
 	p.setReferences(nil)
-	for interval := minReferenceInterval; ; interval = min(2*interval, maxReferenceInterval) {
+	intervals := backoff.New(minReferenceInterval, maxReferenceInterval)
+	for {
 		if !p.probeReferences(ctx, network) {
-			interval = minReferenceInterval
+			intervals.Reset()
 		}
-		if !wakeup.Sleep(ctx, minReferenceInterval) || !wakeup.Wait(ctx, p.joined, interval-minReferenceInterval) {
+		if !wakeup.Sleep(ctx, minReferenceInterval) || !wakeup.Wait(ctx, p.joined, intervals.Next()-minReferenceInterval) {
 			return
 		}
 	}

@@ -15,6 +15,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/backoff"
 )
 
 // Message is the body of a request, as JSON.
@@ -133,7 +135,7 @@ func (s *Sender) work(running, sending context.Context, q *queue) {
 
 // deliver sends a message until the endpoint accepts it or the attempts are exhausted.
 func (s *Sender) deliver(ctx context.Context, message Message) {
-	backoff := initialBackoff
+	retries := backoff.New(initialBackoff, initialBackoff<<maxAttempts)
 	for attempt := 1; ; attempt++ {
 		endpoint := s.endpoint()
 		if endpoint == "" {
@@ -150,8 +152,7 @@ func (s *Sender) deliver(ctx context.Context, message Message) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(backoff):
-			backoff *= 2
+		case <-time.After(retries.Next()):
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/lvs-operator/lvs-operator/internal/platform/backoff"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -23,16 +24,15 @@ func (c *Client) Changes(ctx context.Context) <-chan struct{} {
 	out := wakeup.NewSignal()
 	go func() {
 		defer close(out)
-		backoff := minWatchBackoff
+		retries := backoff.New(minWatchBackoff, maxWatchBackoff)
 		for {
 			if c.watch(ctx, out) {
-				backoff = minWatchBackoff
+				retries.Reset()
 			}
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(backoff):
-				backoff = min(2*backoff, maxWatchBackoff)
+			case <-time.After(retries.Next()):
 			}
 		}
 	}()

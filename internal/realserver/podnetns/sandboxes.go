@@ -1,6 +1,7 @@
 package podnetns
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/backoff"
 )
 
 // detail is the cached status of a sandbox, which does not change during its lifetime. A failed
@@ -25,7 +28,7 @@ type detail struct {
 
 	err     error
 	retryAt time.Time
-	backoff time.Duration
+	retries *backoff.Backoff
 }
 
 const (
@@ -108,7 +111,7 @@ func (c *Client) addDetails(ctx context.Context, s *Sandbox, deadline time.Time)
 			s.Err = fmt.Errorf("the container runtime at %s is too slow; sandbox %s was not queried", c.socket, s.ID)
 			return nil
 		}
-		backoff := min(max(2*d.backoff, minBackoff), maxBackoff)
+		retries := *cmp.Or(d.retries, backoff.New(minBackoff, maxBackoff))
 		d = c.query(ctx, *s)
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -118,7 +121,8 @@ func (c *Client) addDetails(ctx context.Context, s *Sandbox, deadline time.Time)
 			return nil
 		}
 		if d.err != nil {
-			d.backoff, d.retryAt = backoff, time.Now().Add(backoff)
+			d.retryAt = time.Now().Add(retries.Next())
+			d.retries = &retries
 		}
 		c.mu.Lock()
 		c.cache[s.ID] = d

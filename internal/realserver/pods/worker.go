@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/platform/backoff"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podstate"
@@ -50,7 +51,7 @@ type worker struct {
 // run returns when ctx ends, which leaves the namespace configured, or when no VIP is left and the
 // namespace is restored.
 func (w *worker) run(ctx context.Context) {
-	wait := minBackoff
+	retries := backoff.New(minBackoff, maxBackoff)
 	for {
 		started := time.Now()
 		err := w.manage(ctx)
@@ -59,12 +60,11 @@ func (w *worker) run(ctx context.Context) {
 		}
 		w.fail(err)
 		if time.Since(started) > maxBackoff {
-			wait = minBackoff
+			retries.Reset()
 		}
-		if !wakeup.Sleep(ctx, wait) {
+		if !wakeup.Sleep(ctx, retries.Next()) {
 			return
 		}
-		wait = min(2*wait, maxBackoff)
 	}
 }
 
