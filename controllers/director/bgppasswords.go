@@ -12,10 +12,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
-	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 )
 
 // passwordsInterval is how often the Secret is read. A watch would need a cache of its own, which
@@ -37,7 +37,7 @@ func (p *BGPPasswords) SetupWithManager(mgr manager.Manager) error {
 	secret := enqueue[client.Object](types.NamespacedName{Namespace: p.Namespace, Name: v1alpha1.BGPSecret})
 	return builder.ControllerManagedBy(mgr).
 		Named("bgppasswords").
-		Watches(&v1alpha1.DirectorPool{}, secret, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+		Watches(&v1alpha1.DirectorPool{}, secret, builder.WithPredicates(snapshot.SpecChanged())).
 		Complete(p)
 }
 

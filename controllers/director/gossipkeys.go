@@ -14,10 +14,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
-	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
 )
 
@@ -62,7 +62,7 @@ func (k *GossipKeys) SetupWithManager(mgr manager.Manager) error {
 	return builder.ControllerManagedBy(mgr).
 		Named("gossipkeys").
 		Watches(&corev1.Secret{}, secret, builder.WithPredicates(named(KeysSecret))).
-		Watches(&v1alpha1.DirectorPool{}, secret, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+		Watches(&v1alpha1.DirectorPool{}, secret, builder.WithPredicates(snapshot.SpecChanged())).
 		Complete(k)
 }
 

@@ -25,6 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/removal"
 )
 
@@ -66,7 +67,7 @@ func (m *Membership) SetupWithManager(mgr manager.Manager) error {
 	return builder.ControllerManagedBy(mgr).
 		Named("membership").
 		Watches(&v1alpha1.DirectorPool{}, self, builder.WithPredicates(
-			predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))).
+			predicate.Or(snapshot.SpecChanged(), predicate.AnnotationChangedPredicate{}))).
 		Watches(&corev1.Node{}, self, builder.WithPredicates(predicate.LabelChangedPredicate{}, named(m.Node))).
 		Complete(m)
 }

@@ -56,7 +56,7 @@ func (p *Peers) SetupWithManager(mgr manager.Manager) error {
 		Watches(&v1alpha1.Director{}, self).
 		Watches(&corev1.Node{}, self, builder.WithPredicates(nodeChanged())).
 		Watches(&corev1.Pod{}, self).
-		Watches(&v1alpha1.DirectorPool{}, self, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+		Watches(&v1alpha1.DirectorPool{}, self, builder.WithPredicates(snapshot.SpecChanged())).
 		Complete(p)
 }
 

@@ -138,5 +138,5 @@ func slimSlice(slice *discoveryv1.EndpointSlice, node string) *discoveryv1.Endpo
 
 // admissionInputs returns the parts of a VirtualServer that can change whether it is accepted.
 func admissionInputs(vs *v1alpha1.VirtualServer) any {
-	return []any{vs.UID, vs.Generation, vs.Labels[v1alpha1.LabelService], vs.Annotations, vs.Status.Conditions}
+	return []any{vs.UID, vs.Generation, &vs.Spec, vs.Labels[v1alpha1.LabelService], vs.Annotations, vs.Status.Conditions}
 }

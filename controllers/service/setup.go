@@ -14,11 +14,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
-	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
+	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
@@ -45,7 +45,7 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 		Watches(&v1alpha1.DirectorPool{}, onEvents(func(_, _ *v1alpha1.DirectorPool) []types.NamespacedName {
 			c.planner.invalidate()
 			return c.claims.holders() // Their addresses may no longer be in a range.
-		}), builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+		}), builder.WithPredicates(snapshot.SpecChanged())).
 		Watches(&discoveryv1.EndpointSlice{}, onEvents(endpointsChanged)).
 		Watches(&discoveryv1.EndpointSlice{}, onEvents(nodeEndpointsChanged(c.Nodes))).
 		Watches(&corev1.ConfigMap{}, handler.EnqueueRequestsFromMapFunc(c.ciliumChanged)).

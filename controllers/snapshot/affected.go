@@ -72,7 +72,7 @@ func (c *Cluster) update(ctx context.Context, object client.Object, exists bool)
 	case *v1alpha1.DirectorPool:
 		old, existed := c.pools.get(name)
 		c.pools.update(name, object, exists)
-		if !exists || !existed || old.UID != object.UID || old.Generation != object.Generation {
+		if !exists || !existed || !sameSpec(old, object) {
 			affected.Pool = name
 		}
 	case *corev1.Namespace:

@@ -168,7 +168,7 @@ func (x *ServerIndex) update(keys Keys, vs *v1alpha1.VirtualServer, exists bool)
 // samePlanInput reports whether two versions of a VirtualServer, apart from their status, lead to
 // the same plan.
 func samePlanInput(a, b *v1alpha1.VirtualServer) bool {
-	return a.UID == b.UID && a.Generation == b.Generation && a.CreationTimestamp.Equal(&b.CreationTimestamp) &&
+	return sameSpec(a, b) && a.CreationTimestamp.Equal(&b.CreationTimestamp) &&
 		(a.DeletionTimestamp == nil) == (b.DeletionTimestamp == nil) && maps.Equal(serverAnnotations(a), serverAnnotations(b)) &&
 		a.Labels[v1alpha1.LabelService] == b.Labels[v1alpha1.LabelService]
 }

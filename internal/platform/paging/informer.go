@@ -18,13 +18,13 @@ type Size int64
 
 // NewInformer implements cache.Options.NewInformer. An informer that does not stream its list, as on Kubernetes
 // 1.33, would decode all objects before it transforms the first. This one transforms each page before it requests
-// the next. The transform must be idempotent.
+// the next. The transform must be idempotent. It also lists again after a restore of etcd.
 func (s Size) NewInformer(
 	from toolscache.ListerWatcher, kind runtime.Object, resync time.Duration, indexers toolscache.Indexers,
 ) toolscache.SharedIndexInformer {
-	source := toolscache.ToListerWatcherWithContext(from)
+	source := &resumer{source: toolscache.ToListerWatcherWithContext(from)}
 	i := &informer{source: source, pageSize: int64(s)}
-	paged := &toolscache.ListWatch{ListWithContextFunc: i.list, WatchFuncWithContext: source.WatchWithContext}
+	paged := &toolscache.ListWatch{ListWithContextFunc: i.list, WatchFuncWithContext: source.watch}
 	i.SharedIndexInformer = toolscache.NewSharedIndexInformer(paged, kind, resync, indexers)
 	return i
 }

@@ -41,6 +41,9 @@ func (s *server) page(options metav1.ListOptions) *corev1.PodList {
 	for n := first; n < end; n++ {
 		page.Items = append(page.Items, corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: strconv.Itoa(n)}, Spec: corev1.PodSpec{Hostname: "large"}})
 	}
+	if options.Limit == 1 {
+		return page // The informer only tests the API server, and discards the pod.
+	}
 	s.untrimmed += len(page.Items)
 	s.peak = max(s.peak, s.untrimmed)
 	return page
