@@ -46,6 +46,8 @@ type Replies interface {
 	Unnumbered() []netip.Prefix
 	// Uplinks returns the sorted interfaces on the networks of the last Prepare.
 	Uplinks() []string
+	// LinkOf returns the one of Uplinks that has an address of the node, or "".
+	LinkOf(netip.Addr) string
 }
 
 // Forwarder programs the last hop: the node forwards traffic from directors to the pods that
@@ -109,6 +111,7 @@ func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, s
 	hop, tunneled, lingerWait := f.linger.update(f.last.applied, next, f.Now())
 	hop.Vacated = f.vacancies.update(in, next, f.Now())
 	tunnelErr := f.prepareRoutes(ctx, in, &hop, tunneled)
+	f.markOwnReplies(hop, next.ReachedAt)
 	if err := f.LastHop.Set(ctx, hop); err != nil {
 		return 0, errors.Join(err, tunnelErr)
 	}
@@ -170,6 +173,16 @@ func (f *Forwarder) prepareRoutes(ctx context.Context, in *inputs, hop *netstate
 	}
 	hop.Uplinks = f.Replies.Uplinks()
 	return tunnelErr
+}
+
+// markOwnReplies sets the OwnReplyMark of hop's services. One whose removal is delayed keeps its mark.
+func (f *Forwarder) markOwnReplies(hop netstate.LastHop, reachedAt map[netip.Addr]netip.Addr) {
+	for service, backends := range hop.Services {
+		if index := slices.Index(hop.Returning, f.Replies.LinkOf(reachedAt[service.Key.Addr])); index >= 0 {
+			backends.OwnReplyMark = netstate.ReplyMark | uint32(index)
+			hop.Services[service] = backends
+		}
+	}
 }
 
 // dropWithoutTunnel removes the VirtualServers whose tunnel could not be opened from next.

@@ -3,8 +3,10 @@ package realserver
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -272,3 +274,19 @@ func TestReplyRoutesFollowDirectorNetworks(t *testing.T) {
 }
 
 func (*fakeReplies) Uplinks() []string { return nil }
+
+func (*fakeReplies) LinkOf(own netip.Addr) string {
+	return map[string]string{"192.0.2.31": "eth2"}[own.String()]
+}
+
+func TestOwnDirectorsConnectionsReturnOnTheInterfaceOfTheVIP(t *testing.T) {
+	for links, want := range map[string]uint32{"eth2": netstate.ReplyMark, "eth1 eth2": netstate.ReplyMark | 1, "eth1": 0} {
+		f, h := routedFixture(t, pod("web", "web"))
+		f.addresses = []netip.Prefix{netip.MustParsePrefix("192.0.2.31/24")}
+		f.controller.Forwarder.Replies = &fakeReplies{links: strings.Fields(links)}
+		f.reconcileAfter(0)
+		if got := slices.Collect(maps.Values(h.last.Services))[0].OwnReplyMark; got != want {
+			t.Errorf("with return routes on %s, the mark is %#x, want %#x", links, got, want)
+		}
+	}
+}

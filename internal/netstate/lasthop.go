@@ -92,6 +92,9 @@ type Backends struct {
 	Stateless bool
 	// Node means that the only backend is the node itself. Its NodePorts and host ports then apply.
 	Node bool
+	// OwnReplyMark is the mark for connections that arrive on OwnPodsEnd: the one that they would get if another
+	// director had sent them. It is 0 if their replies need none.
+	OwnReplyMark uint32
 }
 
 // Backend is a pod that receives new connections.
@@ -127,7 +130,8 @@ func (h LastHop) Equal(other LastHop) bool {
 func (b Backends) Equal(other Backends) bool {
 	return b.Persistence == other.Persistence && b.PersistencePrefix == other.PersistencePrefix && b.Stateless == other.Stateless &&
 		b.Diverted == other.Diverted && slices.Equal(b.Remote, other.Remote) && slices.Equal(b.Masqueraded, other.Masqueraded) &&
-		slices.Equal(b.Pods, other.Pods) && slices.Equal(b.Failed, other.Failed) && slices.Equal(b.Refused, other.Refused) && b.Node == other.Node
+		slices.Equal(b.Pods, other.Pods) && slices.Equal(b.Failed, other.Failed) && slices.Equal(b.Refused, other.Refused) &&
+		b.Node == other.Node && b.OwnReplyMark == other.OwnReplyMark
 }
 
 // A director reaches the pods of its own node through a veth pair. Packets sent on OwnPodsLink

@@ -16,6 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan/forwarding"
 	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
+	"github.com/lvs-operator/lvs-operator/internal/plan/topology"
 )
 
 // AgentView is what an agent observes on its node, in addition to the Snapshot.
@@ -67,6 +68,7 @@ func (v *AgentView) addServices(result *nodeplan.Plan, res *resolver, vs *parsed
 		VirtualServer: vs, Refused: s.refusedClients(vs), Ejects: s.ejects(vs), Stateless: s.usesBGP() && vs.Service.Stateless(),
 		Tunneled: s.topology().NeedsTunnel(v.Addresses),
 	}
+	result.ReachedAt[s.Key.Addr] = s.topology().RouteTo(topology.Node{Addresses: v.Addresses}).Addr
 	if v.Ejected != nil {
 		service.Ejected = v.Ejected(s.Key)
 	}

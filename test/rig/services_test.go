@@ -4,6 +4,7 @@ package rig
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -44,7 +45,7 @@ func TestServiceWithSourceBasedRoutes(t *testing.T) {
 	pods := map[string]*rigtest.Node{"web-a": r.AddDirector(t), "web-b": r.AddDirector(t), "web-c": r.AddNode(t, network.Worker(1), nil)}
 	for _, node := range pods {
 		ipOn(t, node.Name, "route add 192.168.11.0/24 dev eth0 table 100", "route add default via 192.168.11.1 table 100",
-			"rule add pref 100 from "+node.IP()+" table 100")
+			"rule add pref 100 from "+node.IP()+" table 100", "route delete 192.168.12.0/24")
 	}
 	pods["web-c"].Manager.Start(t)
 	serveService(t, r, "web", vip, pods)
@@ -53,6 +54,14 @@ func TestServiceWithSourceBasedRoutes(t *testing.T) {
 	wantNoFailures(t, sum)
 	if len(sum.PerServer) != len(pods) {
 		t.Errorf("the answers are %v, want some from each pod", sum.PerServer)
+	}
+	routed := map[string]bool{}
+	for range 2 * len(pods) {
+		name, _, _ := strings.Cut(rigtest.Get(t, network.Far, "http://"+vip+":8000"), " ")
+		routed[name] = true
+	}
+	if len(routed) != len(pods) {
+		t.Errorf("a client behind the router reaches %v, want each pod", routed)
 	}
 }
 

@@ -72,6 +72,12 @@ func (r repairedReplies) Uplinks() []string {
 	return r.replies.Uplinks()
 }
 
+func (r repairedReplies) LinkOf(own netip.Addr) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.replies.LinkOf(own)
+}
+
 func affectsRules(c drift.Change) bool { return c.Kind == drift.Table && c.Name == lasthop.TableName }
 
 func affectsCounters(c drift.Change) bool {

@@ -27,7 +27,7 @@ type Replies struct {
 	ns         *netns.Namespace
 	sysctls    sysctl.Tree
 	unnumbered []netip.Prefix
-	links      []string
+	links      []uplink
 }
 
 // repliesTable holds the return route of the first interface, and the following tables those of the
@@ -70,7 +70,7 @@ func (r *Replies) Prepare(ctx context.Context, networks []netip.Prefix) ([]strin
 	if err != nil {
 		return nil, err
 	}
-	r.links = namesOf(all)
+	r.links = all
 	uplinks, err := r.withoutDefault(slices.Clone(all))
 	if err != nil {
 		return nil, err
@@ -107,7 +107,17 @@ func (r *Replies) Prepare(ctx context.Context, networks []netip.Prefix) ([]strin
 func (r *Replies) Unnumbered() []netip.Prefix { return r.unnumbered }
 
 // Uplinks returns the sorted interfaces on the networks of the last Prepare.
-func (r *Replies) Uplinks() []string { return r.links }
+func (r *Replies) Uplinks() []string { return namesOf(r.links) }
+
+// LinkOf returns the one of Uplinks that has an address, or "".
+func (r *Replies) LinkOf(own netip.Addr) string {
+	for _, u := range r.links {
+		if u.addr == own {
+			return u.name
+		}
+	}
+	return ""
+}
 
 func namesOf(uplinks []uplink) (names []string) {
 	for _, u := range uplinks {

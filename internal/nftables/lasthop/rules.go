@@ -151,7 +151,7 @@ func replyMarking(links []string) (t nft.Table) {
 		t.Omit(podsTable(), replyLinkChain)
 	}
 	if len(links) == 0 {
-		t.Omit(podsTable(), replyMarkChain)
+		t.Omit(podsTable(), replyMarkChain, replyMarkOutChain)
 		return t
 	}
 	returning := nft.CTMark.HasAny(netstate.ReplyMark)
@@ -163,7 +163,8 @@ func replyMarking(links []string) (t nft.Table) {
 			nft.IIFName.Is(links[index]), connectionReturnsOn(0), setConnectionMark(index)))
 		replies.Add(nft.NewRule("leaves on "+links[index], nft.IsReply(), connectionReturnsOn(index), setPacketMark(index)))
 	}
-	t.Chains = []nft.Chain{replies}
+	// A pod in the host network replies from the node's InternalIP, which may be on another network.
+	t.Chains = []nft.Chain{replies, replyMarkOutChain.In(podsTable(), replies.Rules...)}
 	if len(links) > 1 {
 		t.Chains = append(t.Chains, requests)
 	}

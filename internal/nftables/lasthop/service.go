@@ -22,7 +22,7 @@ func serviceChain(service netstate.ServiceKey) *nftables.Chain {
 func describeService(service netstate.ServiceKey, backends netstate.Backends) (t nft.Table) {
 	f := nft.FamilyOf(service.Key.Addr)
 	slots := slotsOf(backends)
-	chain := nft.Chain{Chain: serviceChain(service), Rules: f.DropClients(backends.Refused)}
+	chain := nft.Chain{Chain: serviceChain(service), Rules: admissionRules(f, backends)}
 	if len(backends.Masqueraded) > 0 {
 		chain.Add(markForMasquerading())
 	}
@@ -40,6 +40,15 @@ func describeService(service netstate.ServiceKey, backends netstate.Backends) (t
 		t.Chains = append(t.Chains, diversion(service, backends))
 	}
 	return t
+}
+
+// admissionRules returns the first rules of a service's chain.
+func admissionRules(f nft.Family, backends netstate.Backends) []nft.Rule {
+	rules := f.DropClients(backends.Refused)
+	if mark := backends.OwnReplyMark; mark != 0 {
+		rules = append(rules, nft.NewRule("replies need the VIP's interface", nft.IIFName.Is(netstate.OwnPodsEnd), setConnectionMark(mark)))
+	}
+	return rules
 }
 
 // choosePod returns the rule that picks one of the slots and translates the destination to it.

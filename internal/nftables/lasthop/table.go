@@ -22,7 +22,8 @@ var (
 	// Reached from deliverChain.
 	probesChain = nft.ChainSpec{Name: "probes"}
 	// After connection tracking, before routing.
-	replyMarkChain = nft.ChainSpec{Name: "reply-mark", Hook: nftables.ChainHookPrerouting, Priority: -150}
+	replyMarkChain    = nft.ChainSpec{Name: "reply-mark", Hook: nftables.ChainHookPrerouting, Priority: -150}
+	replyMarkOutChain = nft.ChainSpec{Name: "reply-mark-out", Hook: nftables.ChainHookOutput, Priority: -150, Type: nftables.ChainTypeRoute}
 	// After deliverChain has marked a connection.
 	replyLinkChain = nft.ChainSpec{Name: "reply-link", Hook: nftables.ChainHookPrerouting, Priority: -96}
 	// After all DNAT, which happens at -100.

@@ -32,6 +32,8 @@ type Plan struct {
 	Endpoints map[netstate.DestinationKey]Endpoint
 	// Tunneled is the set of VIPs whose packets arrive through a tunnel.
 	Tunneled map[netip.Addr]struct{}
+	// ReachedAt has, for each VIP, the node's address to which directors on its networks send.
+	ReachedAt map[netip.Addr]netip.Addr
 	// Probes maps each health check to the namespace whose budget it uses.
 	Probes map[health.Probe]string
 	// InServiceSince holds the time at which each serving pod first got new connections.
@@ -61,6 +63,7 @@ func New() Plan {
 		Pods:           map[types.UID]struct{}{},
 		Endpoints:      map[netstate.DestinationKey]Endpoint{},
 		Tunneled:       map[netip.Addr]struct{}{},
+		ReachedAt:      map[netip.Addr]netip.Addr{},
 		Probes:         map[health.Probe]string{},
 		Ejectable:      map[netip.AddrPort][]ejection.Service{},
 		InServiceSince: map[netstate.DestinationKey]time.Time{},
@@ -76,6 +79,7 @@ func (p *Plan) Add(other Plan) {
 	maps.Copy(p.Pods, other.Pods)
 	maps.Copy(p.Endpoints, other.Endpoints)
 	maps.Copy(p.Tunneled, other.Tunneled)
+	maps.Copy(p.ReachedAt, other.ReachedAt)
 	maps.Copy(p.Probes, other.Probes)
 	maps.Copy(p.InServiceSince, other.InServiceSince)
 	for pod, services := range other.Ejectable {
