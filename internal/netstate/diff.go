@@ -129,8 +129,7 @@ type step struct {
 //   - The entries of a port range are deleted first, because a new range may overlap it.
 //   - After a ruleset flush, the guard opens existing services before it drops other traffic. A
 //     guard that is removed while its VIP stays stops dropping first. A working service has no gap.
-//   - A service that another program deleted is closed until it has its destinations again: see
-//     Pauses.
+//   - A service is closed while it is recreated or changes its scheduler: see Pauses.
 //
 // The caller uses a Progress per key to skip the operations that depend on a failed one. Then,
 // whatever fails, no VIP exists without its guard, the guard opens no missing service, no
@@ -196,13 +195,24 @@ func appendChanges[K entry, V comparable](
 	return steps
 }
 
-// Pauses reports whether Diff removes a guard entry only while it recreates the missing service.
-// IPVS rejects clients of a service that has no destinations yet (ip_vs_leave in ip_vs_core.c),
-// whereas clients retransmit what the guard drops.
+// Pauses reports whether Diff removes a guard entry only while it recreates the missing service, or changes its
+// scheduler. IPVS rejects clients of a service that has no destinations yet (ip_vs_leave in ip_vs_core.c) or is between
+// two schedulers (ip_vs_edit_service in ip_vs_ctl.c), whereas clients retransmit what the guard drops.
 func Pauses(have, want State, k GuardKey) bool {
 	_, open := have.Guard[k]
 	_, stays := want.Guard[k]
-	return open && stays && k.opens() && !have.HasService(k) && want.HasService(k)
+	if !open || !stays || !k.opens() || !want.HasService(k) {
+		return false
+	}
+	service := k.service()
+	service.Marked = true
+	return !have.HasService(k) || changesScheduler(have, want, service) || changesScheduler(have, want, service.Unmarked())
+}
+
+func changesScheduler(have, want State, service ServiceKey) bool {
+	before, exists := have.Services[service]
+	after, stays := want.Services[service]
+	return exists && stays && before.Scheduler != after.Scheduler
 }
 
 // appendPauses appends the deletion and the addition of each entry for which Pauses is true.

@@ -80,10 +80,10 @@ func TestDiff(t *testing.T) {
 			want:    webGuard + webVIP + "service TCP 192.0.2.1:80 wrr\ndestination TCP 192.0.2.1:80 10.0.0.7:80 DR weight 0\n",
 			wantOps: []string{"set destination TCP 192.0.2.1:80 10.0.0.7:80"},
 		},
-		"a scheduler change edits only the service": {
+		"a scheduler change closes the port meanwhile": {
 			have:    web,
 			want:    webGuard + webVIP + "service TCP 192.0.2.1:80 mh\ndestination TCP 192.0.2.1:80 10.0.0.7:80 DR weight 1\n",
-			wantOps: []string{"set service TCP 192.0.2.1:80"},
+			wantOps: []string{"del guard TCP 192.0.2.1:80", "set service TCP 192.0.2.1:80", "add guard TCP 192.0.2.1:80"},
 		},
 		"a replacement server is added before the old one is deleted": {
 			have: web,

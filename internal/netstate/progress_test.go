@@ -48,7 +48,10 @@ func TestProgressSkipsOnlyDependentOperations(t *testing.T) {
 		},
 		"a service cannot be edited: its destinations are updated": {
 			have: web, want: strings.ReplaceAll(replaced, "wrr", "twos"), fails: []string{"set service TCP 192.0.2.1:80"},
-			wantDone:    []string{"add destination TCP 192.0.2.1:80 10.0.0.9:80", "del destination TCP 192.0.2.1:80 10.0.0.7:80"},
+			wantDone: []string{
+				"del guard TCP 192.0.2.1:80", "add destination TCP 192.0.2.1:80 10.0.0.9:80",
+				"add guard TCP 192.0.2.1:80", "del destination TCP 192.0.2.1:80 10.0.0.7:80",
+			},
 			wantRefused: []string{"service TCP 192.0.2.1:80"}, wantUsable: true,
 		},
 		"a server cannot be added: the one that it replaces stays": {

@@ -200,10 +200,12 @@ func (j *job) diff(have netstate.Observation, want netstate.State) {
 	for _, op := range have.Diff(want) {
 		guard, isGuard := op.(netstate.GuardChange)
 		switch {
-		case j.entry.phase != planned || j.entry.confirmed || safeUnconfirmed(op, have.State) || j.hasGateway(have.State):
+		case j.entry.phase != planned || j.entry.confirmed || j.hasGateway(have.State):
 			ops = append(ops, op)
 		case isGuard && netstate.Pauses(have.State, want, guard.Entry):
 			// Without the API server, this entry is the only proof that the service may be restored.
+		case safeUnconfirmed(op, have.State):
+			ops = append(ops, op)
 		default:
 			j.unconfirmed = ErrUnconfirmed
 		}

@@ -4,6 +4,7 @@ package rig
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -144,4 +145,18 @@ func TestRangeThatOnlyWorkersReach(t *testing.T) {
 		worker.PowerOff(t)
 		p.AwaitHolder(t, first)
 	})
+}
+
+// IPVS has no scheduler for some milliseconds during each change.
+func TestSchedulerChangeRefusesNobody(t *testing.T) {
+	p := pool{rigtest.New(t)}
+	node := p.AddDirector(t)
+	vs := rigtest.Web("web", webVIP)
+	p.Serve(t, vs)
+	stop := rigtest.Traffic(t, network.Client, load.Options{Address: rigtest.HTTP(webVIP), Rate: 100, Timeout: 10 * time.Second})
+	for _, scheduler := range slices.Repeat([]string{"mh", "wrr"}, 5) {
+		p.Patch(t, vs, `{"spec":{"scheduler":"`+scheduler+`"}}`)
+		awaitOutput(t, 10*time.Second, node.Name, "ipvsadm -Sn", "-s "+scheduler, true)
+	}
+	wantNoFailures(t, stop())
 }
