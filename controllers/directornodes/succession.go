@@ -52,7 +52,7 @@ func (c choice) surplus(chosen, working []*corev1.Node) *corev1.Node {
 			return node
 		case c.isLost(node):
 			// A director keeps forwarding while its kubelet is down.
-			if !running || len(successors) > 0 {
+			if !running || c.cover(successors, node) {
 				return node
 			}
 		case c.suffice(remaining, node):
@@ -63,6 +63,12 @@ func (c choice) surplus(chosen, working []*corev1.Node) *corev1.Node {
 		}
 	}
 	return nil
+}
+
+// cover reports whether there are nodes, and at least one for each range of a leaving node.
+func (c choice) cover(nodes []*corev1.Node, leaving *corev1.Node) bool {
+	abandoned := func(r announces) bool { return r(leaving) && !slices.ContainsFunc(nodes, r) }
+	return len(nodes) > 0 && !slices.ContainsFunc(c.ranges, abandoned)
 }
 
 // suffice reports whether nodes are enough, in total and for each range of a leaving node.

@@ -132,3 +132,22 @@ func TestOverlappingRangesConverge(t *testing.T) {
 		}
 	})
 }
+
+func TestLostDirectorNeedsASuccessorForItsOwnRange(t *testing.T) {
+	for _, replacement := range []directorState{{}, {ready: true}} {
+		c := choose(1)
+		c.ranges = []announces{
+			func(node *corev1.Node) bool { return node.Name == "other" },
+			func(node *corev1.Node) bool { return node.Name != "other" },
+		}
+		c.directors = map[string]directorState{"lost": {ready: true}, "other": {ready: true}, "replacement": replacement}
+		_, unlabel := c.next([]corev1.Node{
+			newNode("lost", corev1.ConditionUnknown, time.Hour, chosen),
+			newNode("other", corev1.ConditionTrue, time.Hour, chosen),
+			newNode("replacement", corev1.ConditionTrue, time.Hour, chosen),
+		})
+		if (nameOf(unlabel) == "lost") != replacement.ready {
+			t.Errorf("with the replacement %+v, released %q", replacement, nameOf(unlabel))
+		}
+	}
+}
