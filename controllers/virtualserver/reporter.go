@@ -227,6 +227,7 @@ func (r *Reporter) outcome(vs *v1alpha1.VirtualServer) (conditions.Outcome, bool
 		outcome.DirectorsProblem = r.Shared.cluster.Nodes.ControlPlaneProblem(vs.Spec.DirectorPoolName)
 	}
 	keys, pool := plan.Keys(vs), r.Shared.cluster.Pool(vs.Spec.DirectorPoolName)
+	outcome.UsesBGP = pool != nil && pool.Spec.BGP != nil
 	if len(keys) == 0 || pool == nil {
 		// The Planner skips these.
 		outcome.Rejection = rejectionOf(vs, pool)

@@ -34,6 +34,8 @@ type Outcome struct {
 	// the only owner of its address, or empty.
 	ControlPlane     bool
 	DirectorsProblem string
+	// UsesBGP describes the pool.
+	UsesBGP bool
 }
 
 // Address is the reconcile result of one VIP.
@@ -131,7 +133,11 @@ func (s *conditionSet) accepted(in Outcome) metav1.Condition {
 			return s.set(v1alpha1.ConditionAccepted, metav1.ConditionFalse, failure.Reason, failure.Message)
 		}
 	}
-	return s.set(v1alpha1.ConditionAccepted, metav1.ConditionTrue, v1alpha1.ReasonAccepted, "the spec is valid and allowed by the DirectorPool")
+	message := "the spec is valid and allowed by the DirectorPool"
+	if gap := LimitGap(&in.VirtualServer.Spec, in.UsesBGP); gap != "" {
+		message += "; " + gap
+	}
+	return s.set(v1alpha1.ConditionAccepted, metav1.ConditionTrue, v1alpha1.ReasonAccepted, message)
 }
 
 func (s *conditionSet) programmed(in Outcome, accepted metav1.Condition) metav1.Condition {

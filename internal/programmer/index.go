@@ -31,6 +31,8 @@ const (
 	hasStatelessTCP
 	hasStatelessSCTP
 	hasOtherTCP
+	hasLimitedTCP
+	hasLimitedSCTP
 	traits // the number of traits
 )
 
@@ -66,6 +68,8 @@ func (e *entry) summarize() summary {
 				s.has[hasStatelessSCTP] = true
 			}
 		}
+		s.has[hasLimitedTCP] = limitsStateful(e.desired.State, netstate.TCP)
+		s.has[hasLimitedSCTP] = limitsStateful(e.desired.State, netstate.SCTP)
 		s.has[hasLinks], s.has[hasNodes] = len(e.desired.Links) > 0, len(e.desired.Nodes) > 0
 	}
 	if e.phase != planned {
@@ -134,4 +138,18 @@ func (s *keySet) list() []netstate.Key {
 		s.sorted = slices.SortedFunc(maps.Keys(s.keys), netstate.Key.Compare)
 	}
 	return s.sorted
+}
+
+// limitsStateful reports whether a service of a protocol has a connection limit, and is not stateless.
+func limitsStateful(desired netstate.State, protocol netstate.Protocol) bool {
+	for k := range desired.Guard {
+		if !k.Limits() || k.Protocol != protocol {
+			continue
+		}
+		service, _ := desired.ServiceAt(netstate.Key{Addr: k.VIP}, k.Protocol, k.Port)
+		if !desired.Services[service].Stateless() {
+			return true
+		}
+	}
+	return false
 }

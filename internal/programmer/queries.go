@@ -151,13 +151,21 @@ type Schedulers struct {
 	// StatelessTCP and StatelessSCTP mean that a netstate.Stateless service of that protocol
 	// exists. OtherTCP means that any other TCP service does.
 	StatelessTCP, StatelessSCTP, OtherTCP bool
+	// LimitedTCP and LimitedSCTP mean that a service that is not stateless has a connection limit.
+	LimitedTCP, LimitedSCTP bool
 }
 
 // Schedulers summarizes the services of all planned and leaving keys.
 func (s *Store) Schedulers() Schedulers {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return Schedulers{s.index.any(hasStatelessTCP), s.index.any(hasStatelessSCTP), s.index.any(hasOtherTCP)}
+	return Schedulers{
+		StatelessTCP:  s.index.any(hasStatelessTCP),
+		StatelessSCTP: s.index.any(hasStatelessSCTP),
+		OtherTCP:      s.index.any(hasOtherTCP),
+		LimitedTCP:    s.index.any(hasLimitedTCP),
+		LimitedSCTP:   s.index.any(hasLimitedSCTP),
+	}
 }
 
 // observed returns the last observed state of every key.

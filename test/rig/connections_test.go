@@ -45,14 +45,19 @@ func firstPacket(protocol byte, client int, to netip.AddrPort) []byte {
 // flood sends the firstPacket of count clients.
 func flood(t *testing.T, protocol byte, to netip.AddrPort, count int) {
 	t.Helper()
+	sendPackets(t, network.Client, to, count, func(client int) []byte { return firstPacket(protocol, client, to) })
+}
+
+func sendPackets(t *testing.T, host string, to netip.AddrPort, count int, packet func(client int) []byte) {
+	t.Helper()
 	family, destination := unix.AF_INET6, unix.Sockaddr(&unix.SockaddrInet6{Addr: to.Addr().As16()})
 	if to.Addr().Is4() {
 		family, destination = unix.AF_INET, &unix.SockaddrInet4{Addr: to.Addr().As4()}
 	}
-	rigtest.Must(t, network.Do(network.Client, func() error {
+	rigtest.Must(t, network.Do(host, func() error {
 		fd, err := unix.Socket(family, unix.SOCK_RAW, unix.IPPROTO_RAW)
 		for client := 0; client < count && err == nil; client++ {
-			err = unix.Sendto(fd, firstPacket(protocol, client, to), 0, destination)
+			err = unix.Sendto(fd, packet(client), 0, destination)
 		}
 		return errors.Join(err, unix.Close(fd))
 	}))
@@ -73,7 +78,8 @@ func TestConnectionLimit(t *testing.T) {
 	node := p.AddDirector(t)
 	limited := rigtest.Web("limited", webVIP, withUDP)
 	limited.Spec.ConnectionLimit = &v1alpha1.ConnectionLimit{PerSecond: rate}
-	p.Serve(t, limited, rigtest.Web("other", mhVIP))
+	p.Serve(t, limited, rigtest.Web("other", mhVIP, func(spec *v1alpha1.VirtualServerSpec) { spec.Scheduler = "mh" }))
+	time.Sleep(2 * time.Second) // The director follows the schedulers.
 	address := netip.MustParseAddrPort(rigtest.HTTP(webVIP))
 	open := p.Hold(t, address.String(), 10)
 	flow := listenUDP(t, network.Client, netip.MustParseAddrPort("192.168.11.10:0"))
@@ -94,6 +100,12 @@ func TestConnectionLimit(t *testing.T) {
 		}
 		wantNoFailures(t, rigtest.Requests(t, rigtest.HTTP(mhVIP), 10))
 	}
+	sendPackets(t, network.Client, address, attempts, func(client int) []byte {
+		const flagsOffset, ack = 33, 0x10
+		packet := firstPacket(unix.IPPROTO_TCP, attempts+client, address)
+		packet[flagsOffset] = ack
+		return packet
+	})
 	admitted := int(rate * (1 + time.Since(began).Seconds()))
 	const droppedTotal, ownEntries = "lvs_virtualserver_dropped_connections_total", 31
 	metrics := node.Director.Metrics(t)
@@ -110,6 +122,26 @@ func TestConnectionLimit(t *testing.T) {
 	p.Patch(t, limited, `{"spec":{"connectionLimit":null}}`)
 	awaitOutput(t, 10*time.Second, node.Name, "nft -t list ruleset", "limit-", false)
 	wantNoFailures(t, rigtest.Requests(t, address.String(), 10))
+}
+
+func TestConnectionLimitOfDelegatedService(t *testing.T) {
+	const rate, attempts = 10, 200
+	p := pool{rigtest.NewEmpty(t)}
+	node := p.AddDirector(t)
+	node.AddPod(t, "sender", nil)
+	p.Create(t, rigtest.Web("delegated", webVIP, func(spec *v1alpha1.VirtualServerSpec) {
+		spec.RealServers = nil
+		spec.HealthChecks = nil
+		spec.ServiceName = "web"
+		spec.ForwardingMethod = v1alpha1.ForwardingMethodClusterProxy
+		spec.ConnectionLimit = &v1alpha1.ConnectionLimit{PerSecond: rate}
+	}))
+	p.AwaitReady(t, "delegated")
+	to := netip.MustParseAddrPort(rigtest.HTTP(webVIP))
+	sendPackets(t, "sender", to, attempts, func(client int) []byte { return firstPacket(unix.IPPROTO_TCP, client, to) })
+	if dropped := sumOf(node.Director.Metrics(t), "lvs_virtualserver_dropped_connections_total"); dropped < attempts/2 {
+		t.Errorf("%d of %d attempts from another interface than the uplink were dropped", dropped, attempts)
+	}
 }
 
 func TestConnectionLimitOfOtherProtocols(t *testing.T) {

@@ -55,6 +55,8 @@ type result struct {
 	mistake, lastGood string
 	// ignored is the result of withoutEffect.
 	ignored string
+	// limitGap is the result of conditions.LimitGap for the Service's own settings.
+	limitGap string
 }
 
 // serverVersion changes with each edit of a VirtualServer that can affect the declared fields.

@@ -61,7 +61,7 @@ func (d *Declaration) RecheckAfter() time.Duration {
 // condition returns the status, reason and message for the worst result among the VirtualServers.
 func (d *Declaration) condition(servers []*v1alpha1.VirtualServer) metav1.Condition {
 	const subject = "the annotation " + v1alpha1.AnnotationBalancing
-	var mistake, ignored, fields string
+	var mistake, ignored, limitGap, fields string
 	pending := len(servers) == 0
 	byName := func(a, b *v1alpha1.VirtualServer) int { return cmp.Compare(a.Name, b.Name) }
 	for _, vs := range slices.SortedFunc(slices.Values(servers), byName) {
@@ -69,6 +69,7 @@ func (d *Declaration) condition(servers []*v1alpha1.VirtualServer) metav1.Condit
 		pending = pending || last.version != versionOf(vs)
 		mistake = cmp.Or(mistake, last.mistake)
 		ignored = cmp.Or(ignored, last.ignored)
+		limitGap = cmp.Or(limitGap, last.limitGap)
 		fields = last.version.fields
 	}
 	if pending && mistake == "" {
@@ -87,8 +88,11 @@ func (d *Declaration) condition(servers []*v1alpha1.VirtualServer) metav1.Condit
 		message := subject + " is valid, but " + ignored
 		return metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonBalancingIgnored, Message: message}
 	default:
-		return metav1.Condition{Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonBalancingApplied, Message: subject +
-			" sets " + cmp.Or(strings.ReplaceAll(fields, ",", ", "), "no field")}
+		message := subject + " sets " + cmp.Or(strings.ReplaceAll(fields, ",", ", "), "no field")
+		if limitGap != "" {
+			message += "; " + limitGap
+		}
+		return metav1.Condition{Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonBalancingApplied, Message: message}
 	}
 }
 

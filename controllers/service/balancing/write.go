@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/conditions"
 )
 
 // Write saves a VirtualServer with the declared settings, or with the last good ones if they have a mistake,
@@ -35,6 +36,7 @@ func (d *Declaration) Write(ctx context.Context, vs *v1alpha1.VirtualServer, def
 	*vs = *saved
 	d.results[vs.Name] = result{
 		version: versionOf(vs), at: d.tracker.Now(), mistake: mistake, lastGood: d.lastGood, ignored: withoutEffect(&vs.Spec, s),
+		limitGap: conditions.LimitGap(&vs.Spec, false),
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func (r *Relay) Sloppy() (mode *netstate.Sloppy, applied bool) {
 	if view.Pool.BGP != nil {
 		// Standbys get traffic too, and a router sends an ICMP error to any of them. The guard hides
 		// the other TCP services from sloppy mode: see netstate.GuardKey.Stateful.
-		mode = sloppyMode(schedulers, relayOff)
+		mode = &netstate.Sloppy{TCP: schedulers.StatelessTCP, SCTP: schedulers.StatelessSCTP}
 		mode.ICMP = mode.TCP || mode.SCTP
 	}
 	return mode, mode == nil || view.Host.Sloppy != nil && *view.Host.Sloppy == *mode
@@ -61,10 +61,16 @@ func (r *Relay) state(desired guard.Relay, possible bool) relayState {
 // other TCP service it is wrong while the previous director may know the connection, because
 // another server would reset it. The setting is node-wide, so with both kinds of service it is on
 // only while there is no relay. See the manual's page on schedulers.
+//
+// It also lets packets that no connection limit counts create entries. A limit of another service therefore keeps it off.
 func sloppyMode(s programmer.Schedulers, relay relayState) *netstate.Sloppy {
-	mixed := s.StatelessTCP && s.OtherTCP
-	if mixed && relay == relayUnknown {
+	mode := &netstate.Sloppy{TCP: s.StatelessTCP && !s.LimitedTCP, SCTP: s.StatelessSCTP && !s.LimitedSCTP}
+	if !mode.TCP || !s.OtherTCP {
+		return mode
+	}
+	if relay == relayUnknown {
 		return nil
 	}
-	return &netstate.Sloppy{TCP: s.StatelessTCP && (!mixed || relay == relayOff), SCTP: s.StatelessSCTP}
+	mode.TCP = relay == relayOff
+	return mode
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math/bits"
 	"slices"
 	"strings"
 	"time"
@@ -26,15 +27,21 @@ const (
 	overLimit   = "over the limit"
 	// flowTimeout is the default UDP timeout of IPVS.
 	flowTimeout = 5 * time.Minute
-	// maxKnownFlows bounds each set. Every packet of a further flow counts as a new connection.
-	maxKnownFlows = 1 << 20
-	// verificationTagOffset locates a field that is 0 only in SCTP's INIT (RFC 9260, section 8.5.1).
-	verificationTagOffset = 4
+	// minKnownFlows is the size of the smallest set.
+	minKnownFlows = 1 << 20
+	// An SCTP packet starts an association if its first chunk is an INIT (RFC 9260, section 3.2).
+	chunkTypeOffset, chunkINIT = 12, 1
 )
 
 // enforceLimits exempts the packets that another director has already admitted.
 func enforceLimits(f nft.Family) nft.Rule {
 	return f.Rule("connection limits", nft.Not(nft.IsFromDirector()), f.Service().VerdictMap(limitedKind.name+f.Version))
+}
+
+// limitDelegated applies the limits to the packets that a set leaves to the cluster's proxy.
+func limitDelegated(f nft.Family, set string, clients nft.Expr) nft.Rule {
+	limit := f.Service().VerdictMap(limitedKind.name + f.Version)
+	return f.Rule("connection limits, "+set, clients, f.Service().In(set+f.Version), limit)
 }
 
 func limitChain(k netstate.GuardKey) nft.ChainSpec {
@@ -54,12 +61,20 @@ func limitIn(reply []mdnetlink.Message) netstate.Limit {
 	return parseLimit(elementField(reply, unix.NFTA_SET_ELEM_DATA, unix.NFTA_DATA_VERDICT))
 }
 
-// knownFlows returns a set whose name omits the rate, so that a new rate keeps the flows.
+// knownFlows returns a set with room for twice the flows that the rate admits within flowTimeout. Every packet of
+// a further flow counts as a new connection. Older kernels cannot resize a set, so its name has the size instead of
+// the rate, and a similar rate keeps the flows.
 func knownFlows(k netstate.GuardKey) *nftables.Set {
+	needed := 2 * k.Limit.PerSecond * uint32(flowTimeout.Seconds())
+	size := uint32(1) << bits.Len32(max(needed, minKnownFlows)-1)
 	k.Limit.PerSecond = 0
-	set := connectionSet(nft.FamilyOf(k.VIP), limitChain(k).Name+"-flows")
+	name := limitChain(k).Name + "-flows"
+	if size > minKnownFlows {
+		name += fmt.Sprintf("-%dm", size/minKnownFlows)
+	}
+	set := connectionSet(nft.FamilyOf(k.VIP), name)
 	set.Timeout = flowTimeout
-	set.Size = maxKnownFlows
+	set.Size = size
 	return set
 }
 
@@ -71,8 +86,8 @@ func describeLimit(k netstate.GuardKey) nft.Table {
 	t.AddChain(inetTable(), limitChain(k),
 		nft.NewRule("open TCP connections", nft.IsTCPWithoutSYN(), nft.Return()),
 		f.Rule("known UDP flows", nft.IsUDP(), flow.In(flows.Name), flow.UpdateIn(flows.Name, nft.DefaultTimeout), nft.Return()),
-		nft.NewRule("open SCTP associations",
-			nft.L4Proto.Is(unix.IPPROTO_SCTP), nft.TransportHeader.Uint32(verificationTagOffset).IsNot(0), nft.Return()),
+		nft.NewRule("SCTP without INIT",
+			nft.L4Proto.Is(unix.IPPROTO_SCTP), nft.TransportHeader.Byte(chunkTypeOffset).IsNot(chunkINIT), nft.Return()),
 		nft.NewRule(overLimit, nft.OverRate(k.Limit.PerSecond), nft.Drop()),
 		f.Rule("new UDP flows", nft.IsUDP(), flow.AddTo(flows.Name, nft.DefaultTimeout)))
 	return t
@@ -144,6 +159,9 @@ func deleteUnusedLimits(conn *nftables.Conn, replaced []netstate.GuardKey) {
 	for k := range unused {
 		conn.DelChain(limitChain(k).In(inetTable()).Chain)
 		if conn.Flush() == nil {
+			conn.DelSet(knownFlows(k))
+			_ = conn.Flush()
+			k.Limit.PerSecond = 0 // Version 0.5.0 used the smallest set for every rate.
 			conn.DelSet(knownFlows(k))
 			_ = conn.Flush()
 		}

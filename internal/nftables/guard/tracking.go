@@ -62,8 +62,8 @@ func preroutingRules(localClients bool) []nft.Rule {
 //
 //   - Accept later fragments, which have no port.
 //   - Drop clients outside a service's source ranges.
-//   - Accept packets for the cluster's service proxy unchanged.
 //   - Drop new connections above a limit.
+//   - Accept packets for the cluster's service proxy unchanged.
 //   - Untrack and accept packets for the other services.
 //   - Drop the remaining TCP, UDP and SCTP packets.
 //   - Untrack everything else, notably ICMP errors, which IPVS forwards to real servers. A tracked
@@ -72,7 +72,9 @@ func toVIPRules(f nft.Family, on uplinks, localClients bool) []nft.Rule {
 	rules := []nft.Rule{
 		f.Rule("later fragments", f.IsLaterFragment(), nft.Accept()),
 		enforceSourceRanges(f),
+		limitDelegated(f, "proxied", nil),
 		acceptProxied(f),
+		limitDelegated(f, "internal", nft.Not(on.match())),
 		acceptInternal(f, "not by an uplink", nft.Not(on.match())),
 		nft.NewRule("sent by a director", senderIsDirector(), nft.SetTag(nft.TagDirector)),
 		enforceLimits(f),

@@ -1,0 +1,29 @@
+package conditions
+
+import (
+	"slices"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+)
+
+// LimitGap describes the packets that can create IPVS entries without counting toward a VirtualServer's connectionLimit,
+// or returns "". A pool with BGP cannot turn sloppy mode off for a limit, and the guard shields only marked TCP services.
+func LimitGap(spec *v1alpha1.VirtualServerSpec, usesBGP bool) string {
+	has := func(protocol v1alpha1.Protocol) bool {
+		return slices.ContainsFunc(spec.Ports, func(p v1alpha1.Port) bool { return p.Protocol == protocol })
+	}
+	hasConnections := has(v1alpha1.ProtocolTCP) || has(v1alpha1.ProtocolSCTP)
+	persistentNAT := spec.Persistence != nil && spec.ForwardingMethod == v1alpha1.ForwardingMethodNAT
+	unshielded := persistentNAT || has(v1alpha1.ProtocolSCTP)
+	const gap = "packets without SYN or INIT can create connections, and connectionLimit does not count them"
+	switch {
+	case spec.ConnectionLimit == nil, proxied(spec), !hasConnections:
+		return ""
+	case spec.Scheduler == v1alpha1.SchedulerMaglevHashing && spec.Persistence == nil:
+		return "with the scheduler mh, " + gap
+	case usesBGP && unshielded:
+		return "while any service of the pool uses the scheduler mh, " + gap
+	default:
+		return ""
+	}
+}
