@@ -170,8 +170,20 @@ func (c *LocalClients) lookUp(addr netip.Addr) (*netlink.Route, error) {
 	return &routes[0], nil
 }
 
+// lookUpShared is lookUp, but returns nil if the matching entry of the routing table does not contain the VIP.
+func (c *LocalClients) lookUpShared(addr, vip netip.Addr) (*netlink.Route, error) {
+	entries, err := c.ns.Route.RouteGetWithOptions(addr.AsSlice(), &netlink.RouteGetOptions{FIBMatch: true})
+	if err != nil && !isNoRoute(err) {
+		return nil, fmt.Errorf("looking up the route to %s: %w", addr, err)
+	}
+	if !slices.ContainsFunc(entries, func(entry netlink.Route) bool { return entry.Dst == nil || entry.Dst.Contains(vip.AsSlice()) }) {
+		return nil, nil
+	}
+	return c.lookUp(addr)
+}
+
 // routeTo returns the desired route to a VIP, or nil. A lookup of a local address cannot show it, so it is that of
-// the nearest address that is not local. It names the source, because IPv6 would choose the VIP itself.
+// the nearest address whose route covers the VIP too. It names the source, because IPv6 would choose the VIP itself.
 func (c *LocalClients) routeTo(vip netip.Addr) (*netlink.Route, error) {
 	for distance := 1; distance < 256; distance++ {
 		octets := vip.AsSlice()
@@ -180,11 +192,11 @@ func (c *LocalClients) routeTo(vip netip.Addr) (*netlink.Route, error) {
 		if slices.Contains(c.vips, nearby) {
 			continue
 		}
-		found, err := c.lookUp(nearby)
-		if err != nil || found == nil {
+		found, err := c.lookUpShared(nearby, vip)
+		if err != nil {
 			return nil, err
 		}
-		if found.Type == unix.RTN_UNICAST && found.Table != localClientsTable {
+		if found != nil && found.Type == unix.RTN_UNICAST && found.Table != localClientsTable {
 			route := &netlink.Route{Dst: netdev.HostNet(vip), Table: localClientsTable, LinkIndex: found.LinkIndex}
 			route.Src = found.Src
 			route.Gw = found.Gw
