@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cilium/ebpf"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
@@ -102,4 +103,37 @@ func TestConcurrentFlowsKeepTheirTargets(t *testing.T) {
 	if requests, replies := s.hits(); requests == 0 || replies == 0 {
 		t.Errorf("%d requests and %d replies were hits, want some of both", requests, replies)
 	}
+}
+
+// On a CPU that reorders memory accesses, a reader can see one flow's hash with another's forwarding fields.
+func TestTornEntryIsNoHit(t *testing.T) {
+	const nextHopOffset = 72 // That of macs in struct flow.
+	forEachFamily(t, func(t *testing.T, s *site) {
+		conn := s.open()
+		flows := newestMap(s, "flows")
+		entries := map[string][]byte{}
+		var key, value []byte
+		for all := flows.Iterate(); all.Next(&key, &value); {
+			entries[string(key)] = slices.Clone(value)
+		}
+		for key, value := range entries {
+			value[nextHopOffset+1]++
+			s.must(flows.Put([]byte(key), value))
+		}
+		s.wantCached(conn, false)
+	})
+}
+
+func newestMap(s *site, name string) (newest *ebpf.Map) {
+	for id, err := ebpf.MapGetNextID(0); err == nil; id, err = ebpf.MapGetNextID(id) {
+		m, err := ebpf.NewMapFromID(id)
+		if err != nil {
+			continue // An earlier test's map has just been freed.
+		}
+		s.t.Cleanup(func() { _ = m.Close() })
+		if info, err := m.Info(); err == nil && info.Name == name {
+			newest = m
+		}
+	}
+	return newest
 }

@@ -34,8 +34,8 @@ struct volume {
 
 // What the kernel did with a packet.
 struct flow {
-	// The hash of the key. It comes first, so that it changes first when the map reuses the element.
-	__u64 hash;
+	// The result of seal_of, which exposes a copy that mixes two flows.
+	__u64 seal;
 	struct path path;
 	__u64 expiry;
 	__u32 generation;
