@@ -29,8 +29,8 @@ const (
 	ignored = v1alpha1.ReasonBalancingIgnored
 
 	good = "scheduler: lc\nhealthChecks: [{type: HTTP, http: {path: /ready}}]\ndrain: {timeout: 1m}\n" +
-		"slowStart: {duration: 10s}\nconnectionLimit: {perSecond: 50}\n"
-	goodSummary = "lc HTTP:0 drain=1m0s slowStart=10s limit=50"
+		"slowStart: {duration: 10s}\nconnectionLimit: {perSecond: 50}\nwhenAllFail: Overrule\nonFailure: Quiesce\nonNodeFailure: Remove\n"
+	goodSummary = "lc HTTP:0 drain=1m0s slowStart=10s limit=50 overrule quiesce node=Remove"
 )
 
 // summary returns the fields of a spec that a Service can declare.
@@ -50,6 +50,15 @@ func summary(spec *v1alpha1.VirtualServerSpec) string {
 	}
 	if spec.ConnectionLimit != nil {
 		text += fmt.Sprint(" limit=", spec.ConnectionLimit.PerSecond)
+	}
+	if spec.WhenAllFail == v1alpha1.WhenAllFailOverrule {
+		text += " overrule"
+	}
+	if spec.OnFailure == v1alpha1.OnFailureQuiesce {
+		text += " quiesce"
+	}
+	if spec.OnNodeFailure != "" {
+		text += " node=" + string(spec.OnNodeFailure)
 	}
 	return text
 }

@@ -195,7 +195,8 @@ func workloadItems(in *Installation) []checklistItem {
 	return []checklistItem{
 		{"scheduler", "with mh, the newest connections also survive a director's crash", servers(couldUseMaglev)},
 		{
-			"whenAllFail", "if a check selects a database primary, set Stop in the VirtualServer, or replicas can receive writes",
+			"whenAllFail", "if a check selects a database primary, set Stop in the VirtualServer or in its Service's " +
+				"balancing annotation, or replicas can receive writes",
 			servers(mayWriteToReplicas),
 		},
 		{"healthChecks[].target", "add a TCP check with VirtualAddress, or a host without the VIP passes its checks", servers(trustsHostsVIP)},

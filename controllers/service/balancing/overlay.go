@@ -54,6 +54,12 @@ func overlay(vs *v1alpha1.VirtualServer, defaults *v1alpha1.VirtualServerSpec, s
 			changed.Spec.SlowStart = nil
 		case fieldConnectionLimit:
 			changed.Spec.ConnectionLimit = nil
+		case fieldWhenAllFail:
+			changed.Spec.WhenAllFail = defaults.WhenAllFail
+		case fieldOnFailure:
+			changed.Spec.OnFailure = defaults.OnFailure
+		case fieldOnNodeFailure:
+			changed.Spec.OnNodeFailure = defaults.OnNodeFailure
 		}
 	}
 	if scheduler, declared := s[fieldScheduler].(string); declared {

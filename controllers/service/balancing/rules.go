@@ -127,11 +127,16 @@ func TargetsOf(service *corev1.Service) []Target {
 func withoutEffect(spec *v1alpha1.VirtualServerSpec, s settings) string {
 	balanced := slices.DeleteFunc(s.fields(), func(field string) bool { return field == fieldConnectionLimit })
 	slowStart := s.has(fieldSlowStart) && spec.SlowStart != nil && spec.SlowStart.Duration.Duration > 0
+	const remove = string(v1alpha1.OnFailureRemove)
+	removes := s[fieldOnFailure] == remove || s[fieldOnNodeFailure] == remove
+	hasTCP := slices.ContainsFunc(spec.Ports, func(p v1alpha1.Port) bool { return p.Protocol == v1alpha1.ProtocolTCP })
 	switch {
 	case spec.ForwardingMethod == v1alpha1.ForwardingMethodClusterProxy && len(balanced) > 0:
 		return "the Service is delegated to the cluster's service proxy, which ignores " + strings.Join(balanced, ", ")
 	case spec.Scheduler == v1alpha1.SchedulerMaglevHashing && slowStart:
 		return "the scheduler mh ignores slowStart"
+	case spec.Scheduler == v1alpha1.SchedulerMaglevHashing && removes && hasTCP:
+		return "the scheduler mh uses Quiesce instead of Remove for TCP"
 	default:
 		return ""
 	}

@@ -25,9 +25,15 @@ const (
 	fieldDrain           = "drain"
 	fieldSlowStart       = "slowStart"
 	fieldConnectionLimit = "connectionLimit"
+	fieldWhenAllFail     = "whenAllFail"
+	fieldOnFailure       = "onFailure"
+	fieldOnNodeFailure   = "onNodeFailure"
 )
 
-var allFields = []string{fieldScheduler, fieldSchedulerFlags, fieldHealthChecks, fieldDrain, fieldSlowStart, fieldConnectionLimit}
+var allFields = []string{
+	fieldScheduler, fieldSchedulerFlags, fieldHealthChecks, fieldDrain, fieldSlowStart, fieldConnectionLimit,
+	fieldWhenAllFail, fieldOnFailure, fieldOnNodeFailure,
+}
 
 // settings maps fields to their JSON values. The values stay untyped until the API server has validated
 // them, because the Go types would turn an invalid 0 or "" into the default.
