@@ -108,14 +108,21 @@ func dead(director *v1alpha1.Director) bool {
 	return meta.IsStatusConditionFalse(director.Status.Conditions, v1alpha1.ConditionAlive)
 }
 
-// sharedCapabilities returns the capabilities of this agent that every live director has too. A
-// director without an address has not written its status yet, and forwards nothing.
+// sharedCapabilities returns the capabilities that the agent enables only if every forwarding director has them.
 func sharedCapabilities(directors []v1alpha1.Director) []v1alpha1.Capability {
-	return slices.DeleteFunc([]v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT}, func(capability v1alpha1.Capability) bool {
-		return slices.ContainsFunc(directors, func(d v1alpha1.Director) bool {
-			return !dead(&d) && d.Status.Address+d.Status.IPv6Address != "" && !slices.Contains(d.Status.Capabilities, capability)
-		})
-	})
+	for i := range directors {
+		director := &directors[i]
+		if mayForward(director) && !slices.Contains(director.Status.Capabilities, v1alpha1.CapabilityServiceDNAT) {
+			return nil
+		}
+	}
+	return []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT}
+}
+
+// mayForward is false for a dead director, and for one that has not written its status yet.
+func mayForward(director *v1alpha1.Director) bool {
+	hasStatus := director.Status.Address != "" || director.Status.IPv6Address != ""
+	return hasStatus && !dead(director)
 }
 
 // generatedForService reports whether vs belongs to a Service of type LoadBalancer.

@@ -32,8 +32,9 @@ import (
 const (
 	// batchDelay postpones each request, so that a burst of events costs one reconcile.
 	batchDelay = 50 * time.Millisecond
-	// unrelatedDelay replaces batchDelay for a VirtualServer that did not affect the last reconcile.
-	// The reconcile that was running during its event may yet depend on it.
+	// unrelatedDelay replaces batchDelay for a VirtualServer that selects no pods and shares no VIP with this
+	// node's plans. Its events cannot be dropped: the handler knows only the VIPs of the previous reconcile, and
+	// a running reconcile may be about to use that VIP, with the VirtualServer as it was before the event.
 	unrelatedDelay = 10 * time.Second
 	// minBackoff and maxBackoff bound the delay after a failed reconcile.
 	minBackoff, maxBackoff = 100 * time.Millisecond, 10 * time.Second

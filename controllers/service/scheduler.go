@@ -58,11 +58,14 @@ func spread(vs *v1alpha1.VirtualServer) {
 // Under a declared scheduler it only records the choice, so that an earlier version sees no change to apply.
 func updateScheduler(vs, desired *v1alpha1.VirtualServer) {
 	previous := cmp.Or(v1alpha1.Scheduler(vs.Annotations[annotationScheduler]), v1alpha1.SchedulerWeightedRoundRobin)
-	declared := balancing.HasScheduler(vs)
-	if previous == desired.Spec.Scheduler || vs.Spec.Scheduler != previous && !declared {
+	if previous == desired.Spec.Scheduler {
 		return
 	}
-	if !declared {
+	if declared := balancing.HasScheduler(vs); !declared {
+		editedByUser := vs.Spec.Scheduler != previous
+		if editedByUser {
+			return
+		}
 		vs.Spec.Scheduler = desired.Spec.Scheduler
 		vs.Spec.SchedulerFlags = desired.Spec.SchedulerFlags
 	}
