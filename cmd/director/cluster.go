@@ -28,7 +28,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
 	"github.com/lvs-operator/lvs-operator/internal/bgp/speaker"
 	"github.com/lvs-operator/lvs-operator/internal/director"
-	"github.com/lvs-operator/lvs-operator/internal/director/checks"
+	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
+	"github.com/lvs-operator/lvs-operator/internal/director/hosts/probe"
 	"github.com/lvs-operator/lvs-operator/internal/director/natcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
@@ -113,13 +114,18 @@ func (c *cluster) directorConfig(k *kernel.Client, log *slog.Logger) director.Co
 		Network: director.Network{
 			Announcer:  announcerFactory(k),
 			FailStatic: k.FailStatic(),
-			Delivers:   checks.ProbeDelivery,
-			Ping:       ping.Probe,
+			Hosts: hosts.Probes{
+				NewPinger:      func() hosts.Pinger { return &ping.Sockets{} },
+				TCP:            probe.TCP,
+				Delivery:       probe.Delivery,
+				RemoteDelivery: probe.RemoteDelivery,
+				RenewedAt:      c.nodeRenewedAt,
+			},
+			Ping: ping.Probe,
 		},
 		APIServerCheck:        controlplane.NewReadiness(c.api.Config),
 		ControlPlane:          o.controlPlane.Addr(),
 		Leases:                &c.leases,
-		NodeRenewedAt:         c.nodeRenewedAt,
 		IsNode:                c.isNode,
 		Workers:               c.workers,
 		StateDir:              o.stateDir,

@@ -12,6 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/arpprobe"
 	"github.com/lvs-operator/lvs-operator/internal/director/checks"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
+	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/plans"
@@ -46,12 +47,15 @@ type NodeKernel interface {
 type LinkProber interface {
 	checks.Network
 	arpprobe.Network
-	Watch(netip.Addr) neighbor.Presence
-	MonitorLiveness(ctx context.Context, pinger neighbor.Pinger, changed func(netip.Addr))
+	Poller() hosts.Link
 	SetLink(neighbor.Link)
 	// SetOwn sets the node's addresses on the link, without VIPs.
 	SetOwn([]netip.Prefix)
 }
+
+type linkProber struct{ *neighbor.Prober }
+
+func (p linkProber) Poller() hosts.Link { return p.Prober.Poller() }
 
 // Network is a director's access to its links. Only Announcer is required. The other fields
 // default to the network namespace of this process.
@@ -66,8 +70,8 @@ type Network struct {
 	FailStatic arming.Kernel
 	// Ping is ping.Probe. Nil leaves directors and the owners of VIPs to ARP and NDP alone.
 	Ping func(ctx context.Context, index int, targets []netip.Addr) map[netip.Addr]bool
-	// Delivers probes a node's rules for its pods. Nil disables that.
-	Delivers checks.DeliveryProbe
+	// Hosts probes the hosts of real servers. Its zero value leaves them to ARP and NDP alone.
+	Hosts hosts.Probes
 }
 
 // Config configures a Director. Its callbacks must not block.
@@ -80,8 +84,6 @@ type Config struct {
 	BGP routes.StartSpeaker
 	// Leases is a dedicated client for the Leases in the operator's Namespace.
 	Leases election.Leases
-	// NodeRenewedAt is witness.Config.RenewedAt.
-	NodeRenewedAt func(context.Context, netip.Addr) (time.Time, error)
 	// IsNode reports whether an address is known to belong to a node. It may be nil.
 	IsNode func(netip.Addr) bool
 	// Workers is arpprobe.Config.Workers.
@@ -125,7 +127,7 @@ func withDefaults(cfg Config) Config {
 		cfg.Clock = announce.Boottime
 	}
 	if cfg.Network.Prober == nil {
-		cfg.Network.Prober = func(link string, clock func() time.Duration) LinkProber { return neighbor.New(link, clock) }
+		cfg.Network.Prober = func(link string, clock func() time.Duration) LinkProber { return linkProber{neighbor.New(link, clock)} }
 	}
 	if cfg.Network.Connect == nil {
 		cfg.Network.Connect = func(

@@ -23,12 +23,14 @@ package director
 import (
 	"context"
 	"errors"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director/checks"
+	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/plans"
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
@@ -55,6 +57,7 @@ type shared struct {
 	cfg     Config
 	peers   peers.Registry
 	checks  checks.Checks
+	hosts   *hosts.Table
 	store   *checkpoint.Store
 	metrics *metrics
 	// passwords are those of BGP peers. They are nil until they are known.
@@ -96,13 +99,15 @@ func New(cfg Config) *Director {
 	cfg = withDefaults(cfg)
 	d := &Director{
 		shared: shared{
-			cfg: cfg, store: checkpoint.NewStore(cfg.StateDir, cfg.Log), metrics: newMetrics(cfg.Metrics),
+			cfg: cfg, store: checkpoint.NewStore(cfg.StateDir, cfg.Log), metrics: newMetrics(cfg.Metrics), hosts: hosts.NewTable(cfg.Network.Hosts),
 		},
 		Routes:      uplink.NewRouteCache(cfg.Kernel, cfg.SiteChanged, cfg.Log),
 		poolChanged: wakeup.NewSignal(),
 		loaded:      make(chan struct{}),
 	}
-	checkers := d.checks.Checkers()
+	checkers := health.Standard()
+	maps.Copy(checkers, d.hosts.Checkers())
+	checkers[health.VIP] = &d.checks
 	if cfg.APIServerCheck != nil {
 		checkers[health.APIServer] = cfg.APIServerCheck
 	}

@@ -17,7 +17,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
-	"github.com/lvs-operator/lvs-operator/internal/l2/ping"
 	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
@@ -74,12 +73,11 @@ func (s *session) newLink(name string) (link, error) {
 	l.network = s.director.cfg.Network.Prober(name, s.env.Clock.Boot)
 	l.silence = &arpprobe.Silence{
 		Env: s.env, Interface: name, Plans: s.director.Plans.Worker.Store.Plans,
-		Presence: l.network.Presence, Changed: wakeup.NewSignal(),
+		Reach: s.director.hosts.OnLink, Changed: wakeup.NewSignal(),
 	}
 	l.checks = &checks.Link{
-		Network: l.network, Delivers: s.director.cfg.Network.Delivers, Connect: s.director.cfg.Network.Connect, Firewall: s.firewall.FindChain,
-		Witness: s.links.witnesses.Observe,
-		Origin:  func() (reachability.Prober, bool) { return selfcheck.Origin(s.env, name) },
+		Network: l.network, Connect: s.director.cfg.Network.Connect, Firewall: s.firewall.FindChain,
+		Origin: func() (reachability.Prober, bool) { return selfcheck.Origin(s.env, name) },
 	}
 	return l, nil
 }
@@ -107,7 +105,7 @@ func (s *session) startLink(ctx context.Context, l link, primary bool) (stop fun
 	}
 	wg.Go(func() { watcher.Run(ctx) })
 	wg.Go(func() {
-		l.network.MonitorLiveness(ctx, &ping.Sockets{}, func(host netip.Addr) {
+		s.director.hosts.Monitor(ctx, l.name, l.network.Poller(), func(host netip.Addr) {
 			s.director.Plans.Health.RecheckNode(host)
 			l.silence.Changed.Notify()
 		})

@@ -14,7 +14,6 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
-	"github.com/lvs-operator/lvs-operator/internal/director/witness"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
@@ -27,8 +26,6 @@ type linkSet struct {
 	current atomic.Pointer[[]link]
 	// outdated is notified when the pool or the node's networks may have changed.
 	outdated wakeup.Signal
-	// witnesses is shared by the checks of all links.
-	witnesses *witness.Tracker
 	// ping is Network.Ping.
 	ping func(ctx context.Context, index int, targets []netip.Addr) map[netip.Addr]bool
 	// isNode is Config.IsNode.
@@ -72,14 +69,6 @@ func (s *linkSet) peersChanged() {
 	if links := s.all(); len(links) > 0 {
 		links[0].prober.PeersChanged()
 	}
-}
-
-// watch is neighbor.Prober.Watch on the link to a host.
-func (s *linkSet) watch(host netip.Addr) neighbor.Presence {
-	if l := s.named(s.env.View().Placement.LinkTo(host)); l.name != "" {
-		return l.network.Watch(host)
-	}
-	return neighbor.Unknown
 }
 
 // Ping implements l2.Links.

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
@@ -44,11 +45,7 @@ func (p fakeProber) Probe(ctx context.Context, targets []netip.Addr) (neighbor.R
 	return found, p.probeErr
 }
 
-func (fakeProber) Presence(netip.Addr) neighbor.Presence { return neighbor.Alive }
-func (fakeProber) Watch(netip.Addr) neighbor.Presence    { return neighbor.Alive }
-func (fakeProber) MonitorLiveness(ctx context.Context, _ neighbor.Pinger, _ func(netip.Addr)) {
-	<-ctx.Done()
-}
+func (fakeProber) Poller() hosts.Link    { return &fakePoller{} }
 func (fakeProber) SetLink(neighbor.Link) {}
 func (fakeProber) SetOwn([]netip.Prefix) {}
 
@@ -196,4 +193,22 @@ func (n *fakeNode) AddNodes(ctx context.Context, nodes map[netip.Addr]netip.Addr
 
 func (p fakeProber) Confirm(ctx context.Context, targets []netip.Addr, _ neighbor.Suspicion) (neighbor.Result, error) {
 	return p.Probe(ctx, targets)
+}
+
+// fakePoller is a link on which every host answers.
+type fakePoller struct{ requested []netip.Addr }
+
+func (*fakePoller) Refresh() (index int, own []netip.Prefix) { return 1, nil }
+func (*fakePoller) Close()                                   {}
+
+func (p *fakePoller) Request(host netip.Addr, _ ethernet.MAC) error {
+	p.requested = append(p.requested, host)
+	return nil
+}
+
+func (p *fakePoller) Replies(handle func(netip.Addr, ethernet.MAC)) {
+	for _, host := range p.requested {
+		handle(host, ethernet.MAC{2})
+	}
+	p.requested = nil
 }

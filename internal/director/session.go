@@ -9,13 +9,13 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/director/advertise"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
+	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
 	"github.com/lvs-operator/lvs-operator/internal/director/peerhealth"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
-	"github.com/lvs-operator/lvs-operator/internal/director/serverreach"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/election"
@@ -43,7 +43,7 @@ type session struct {
 	relay     *handoff.Relay
 	connSync  *handoff.ConnSync
 	health    *peerhealth.Exchange
-	servers   *serverreach.Monitor
+	servers   *hosts.CutOff
 	firewall  *selfcheck.Checker
 	links     *linkSet
 	// evaluate triggers evaluateLoop, and relink restarts runLinks.
@@ -68,7 +68,7 @@ func (s *session) run(ctx context.Context) (handedOver bool) {
 	wg.Go(func() { s.gossip.Run(running) })
 	wg.Go(func() { wakeup.Restart(running, s.relink, s.runLinks) })
 	wg.Go(func() { s.routes.Run(running) })
-	wg.Go(func() { s.links.witnesses.Run(running) })
+	wg.Go(func() { s.director.hosts.Run(running) })
 
 	<-ctx.Done()
 	drained := make(chan bool, 1)
@@ -123,9 +123,9 @@ func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 	for {
 		s.updateFaults()
 		result, changed := s.candidacy.evaluate()
-		s.links.witnesses.Sync()
+		s.gossip.Publish(s.director.hosts.Exchange(s.gossip.View()))
 		servers := s.servers.Sync()
-		s.director.metrics.cutOff.Set(float64(len(servers.CutOff)))
+		s.director.metrics.cutOff.Set(float64(len(servers.VIPs)))
 		own := election.Candidacy{Candidate: result.waiting == Waiting{}, Cold: s.connSync.Status().Cold}
 		s.elections.SetCandidacy(own, roles.Impairments{
 			Firewalled:   len(s.firewall.Dropped()) > 0,

@@ -6,15 +6,14 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director/advertise"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
+	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/peerhealth"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
-	"github.com/lvs-operator/lvs-operator/internal/director/serverreach"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
-	"github.com/lvs-operator/lvs-operator/internal/director/witness"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
@@ -129,14 +128,13 @@ func (s *session) wireChecks() {
 	}
 	s.firewall = selfcheck.New(s.env, check)
 	s.director.Plans.Replanned.Add(worker.Store.Keys()...)
-	s.servers = serverreach.New(s.env, serverreach.Config{
+	s.servers = hosts.NewCutOff(s.env, hosts.CutOffConfig{
 		Replanned:    s.director.Plans.Replanned.Take,
 		Plan:         worker.Store.Plan,
-		Watch:        s.links.watch,
+		Watch:        s.director.hosts.Watch,
 		APIReachable: s.elections.APIReachable,
 		Publish:      s.gossip.Publish,
 	})
-	s.links.witnesses = witness.New(witness.Config{Peers: s.gossip.View, Publish: s.gossip.Publish, RenewedAt: cfg.NodeRenewedAt})
 	s.elections.Outlook.Evidence = s.links.evidence
 	s.candidacy = &candidacy{env: s.env, plans: s.director.Plans, answeringPeer: s.elections.AnsweringPeer}
 }

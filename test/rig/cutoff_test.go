@@ -3,6 +3,7 @@
 package rig
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -60,6 +61,26 @@ func TestDirectorCutOffFromServers(t *testing.T) {
 			preferred.Director.AwaitMetric(t, time.Minute, "lvs_director_cut_off_vips", 1)
 			time.Sleep(6 * time.Second)
 		})
+	})
+}
+
+func TestDirectorLosesICMPOrItsRoute(t *testing.T) {
+	rigtest.Long(t)
+	p := pool{rigtest.New(t)}
+	p.AddDirector(t)
+	p.AddDirector(t)
+	p.Serve(t, rigtest.Web("web", webVIP, func(spec *v1alpha1.VirtualServerSpec) { spec.RealServers = spec.RealServers[:1] }))
+	active := p.settle(t)
+	t.Run("a server that echoes only the standby moves nothing", func(t *testing.T) {
+		addTable(t, network.RS1, "limit", "type filter hook input priority 0; ip saddr "+active.IP()+" icmp type echo-request drop")
+		p.wantStableRoles(t, func() { time.Sleep(12 * time.Second) })
+	})
+	t.Run("a director without a route hands over", func(t *testing.T) {
+		active := p.awaitSingleAnnouncer(t)
+		ipOn(t, active.Name, "route add unreachable "+rigtest.RS1IP)
+		active.Director.AwaitMetric(t, 10*time.Second, "lvs_director_cut_off_vips", 1)
+		p.AwaitHolder(t, p.Directors[1-slices.Index(p.Directors, active)])
+		wantNoFailures(t, rigtest.Requests(t, rigtest.HTTP(webVIP), 5))
 	})
 }
 

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
-	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
@@ -30,9 +30,9 @@ type Silence struct {
 	Env       *state.Env
 	Interface string
 	Plans     func() iter.Seq2[uint64, plan.Desired]
-	// Presence is that of the interface's neighbor.Prober, and Changed is notified when a result changes.
-	Presence func(netip.Addr) neighbor.Presence
-	Changed  wakeup.Signal
+	// Reach is hosts.Table.OnLink, and Changed is notified when a result changes.
+	Reach   func(netip.Addr) hosts.Reach
+	Changed wakeup.Signal
 
 	fault atomic.Int32
 	// The remaining fields belong to Run. While responder answers, no other host is probed.
@@ -55,7 +55,7 @@ func (s *Silence) Run(ctx context.Context) {
 }
 
 func (s *Silence) evaluate() state.FaultKind {
-	if up, _ := s.present(s.responder); up && s.responder.IsValid() {
+	if s.responder.IsValid() && s.Reach(s.responder) != hosts.Unreachable {
 		return state.NoFault
 	}
 	s.responder = netip.Addr{}
@@ -81,8 +81,8 @@ func (s *Silence) evaluate() state.FaultKind {
 }
 
 func (s *Silence) present(host netip.Addr) (up, known bool) {
-	presence := s.Presence(host)
-	return presence != neighbor.Absent, presence != neighbor.Unknown
+	reach := s.Reach(host)
+	return reach != hosts.Unreachable, reach != hosts.Unknown
 }
 
 // neighbors returns one address each of some running directors, followed by other hosts.

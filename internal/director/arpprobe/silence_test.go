@@ -6,11 +6,11 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
-	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
@@ -40,11 +40,11 @@ func TestSilenceNeedsTwoSilentNeighbors(t *testing.T) {
 		})
 		s := Silence{
 			Env: env, Interface: "eth1", Plans: func() iter.Seq2[uint64, plan.Desired] { return maps.All(map[uint64]plan.Desired{}) },
-			Presence: func(host netip.Addr) neighbor.Presence {
+			Reach: func(host netip.Addr) hosts.Reach {
 				if host == tc.answers {
-					return neighbor.Alive
+					return hosts.Reached
 				}
-				return neighbor.Absent
+				return hosts.Unreachable
 			},
 		}
 		if got := s.evaluate(); got != tc.want {

@@ -1,5 +1,4 @@
-// Package checks implements the two health checks that need the announcement interface:
-// health.Node and health.VIP. Start with Checks.Checkers.
+// Package checks implements the health check health.VIP, which needs the announcement interface. Start with Checks.Check.
 package checks
 
 import (
@@ -9,7 +8,6 @@ import (
 	"net/netip"
 	"sync/atomic"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/witness"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
@@ -22,16 +20,11 @@ var errNoLink = fmt.Errorf("%w: the announcement interface is not ready", health
 // Network probes hosts on one link.
 type Network interface {
 	Probe(ctx context.Context, targets []netip.Addr) (neighbor.Result, error)
-	Presence(netip.Addr) neighbor.Presence
 }
 
 // Link is the link on which the checks run.
 type Link struct {
 	Network Network
-	// Delivers may be nil.
-	Delivers DeliveryProbe
-	// Witness is witness.Tracker.Observe. It may be nil.
-	Witness func(netip.Addr, witness.Reply) (alive bool)
 	// Origin returns the source for connections, and whether the link is ready.
 	Origin func() (reachability.Prober, bool)
 	// Connect connects to services on another host the way a client on the link does.
@@ -44,16 +37,6 @@ type Link struct {
 // value is ready to use.
 type Checks struct {
 	links atomic.Pointer[func(netip.Addr) *Link]
-	nodes nodeStates
-}
-
-// Checkers returns the standard checkers plus those that only a director has.
-func (c *Checks) Checkers() map[health.Type]health.Checker {
-	all := health.Standard()
-	all[health.Node] = nodeCheck{c, hostReplies}
-	all[health.RemoteNode] = &remoteCheck{alive: &health.RemoteNodeCheck{}, probe: ProbeRemoteDelivery}
-	all[health.VIP] = vipCheck{c}
-	return all
 }
 
 // Use sets the function that returns the link to a host, or nil if there is none. It applies until
@@ -70,12 +53,9 @@ func (c *Checks) linkTo(host netip.Addr) *Link {
 	return nil
 }
 
-// vipCheck connects to the VIP on one real server, with the frames that direct routing sends. It
-// detects a server that lacks the VIP on lo or does not listen on it.
-type vipCheck struct{ *Checks }
-
-// Check implements health.Checker.
-func (c vipCheck) Check(ctx context.Context, target health.Target) (health.Feedback, error) {
+// Check implements health.Checker. It connects to the VIP on one real server, with the frames that direct routing
+// sends. It detects a server that lacks the VIP on lo or does not listen on it.
+func (c *Checks) Check(ctx context.Context, target health.Target) (health.Feedback, error) {
 	link := c.linkTo(target.Server.Addr())
 	if link == nil {
 		return health.Feedback{}, errNoLink

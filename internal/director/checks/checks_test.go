@@ -27,21 +27,9 @@ func (h hosts) Probe(_ context.Context, targets []netip.Addr) (neighbor.Result, 
 	return found, nil
 }
 
-func (h hosts) Presence(addr netip.Addr) neighbor.Presence {
-	switch mac, known := h[addr]; {
-	case !known:
-		return neighbor.Unknown
-	case mac.IsZero():
-		return neighbor.Absent
-	default:
-		return neighbor.Resolved
-	}
-}
-
-func TestNodeAndVIPChecks(t *testing.T) {
+func TestCheck(t *testing.T) {
 	server, vip, mac := netip.MustParseAddr("192.168.11.135"), netip.MustParseAddr("192.168.11.200"), ethernet.MAC{2, 1}
 	viaVIP := health.Target{Type: health.VIP, Addr: vip, Port: 80, Server: netip.AddrPortFrom(server, 80)}
-	node := health.Target{Type: health.Node, Addr: server}
 	for name, tc := range map[string]struct {
 		target       health.Target
 		network      hosts
@@ -55,10 +43,6 @@ func TestNodeAndVIPChecks(t *testing.T) {
 		"server is down":       {viaVIP, hosts{}, reachability.Reached, "the host does not answer", false},
 		"no source address":    {viaVIP, hosts{server: mac}, reachability.Unknown, "no address of the VIP's family", true},
 		"VIP without a link":   {viaVIP, nil, reachability.Reached, "is not ready", true},
-		"node answers":         {node, hosts{server: mac}, reachability.Unknown, "", false},
-		"node is down":         {node, hosts{server: {}}, reachability.Unknown, "it does not answer", false},
-		"node is unknown":      {node, hosts{}, reachability.Unknown, "has not answered yet", true},
-		"node without a link":  {node, nil, reachability.Unknown, "is not ready", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var c Checks
@@ -74,7 +58,7 @@ func TestNodeAndVIPChecks(t *testing.T) {
 				}
 				c.Use(func(host netip.Addr) *Link { return map[netip.Addr]*Link{server: link}[host] })
 			}
-			_, err := c.Checkers()[tc.target.Type].Check(t.Context(), tc.target)
+			_, err := c.Check(t.Context(), tc.target)
 			if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) || errors.Is(err, health.ErrInconclusive) != tc.inconclusive {
 				t.Errorf("Check() = %v, want %q", err, tc.want)
 			}

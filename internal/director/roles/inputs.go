@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
-	"github.com/lvs-operator/lvs-operator/internal/director/serverreach"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
@@ -27,7 +27,7 @@ type Impairments struct {
 	LacksSession bool
 	// Rejected lists the VIPs that the kernel persistently rejects.
 	Rejected []programmer.Failure
-	Servers  serverreach.Result
+	Servers  hosts.Comparison
 }
 
 // groups returns the groups that are affected by anything but Servers.

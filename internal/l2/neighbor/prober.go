@@ -61,8 +61,6 @@ type Prober struct {
 	// linkVersion is incremented whenever link changes.
 	linkVersion uint64
 	own         []netip.Prefix
-
-	liveness livenessTable
 }
 
 // New returns a Prober for the named interface. It is not ready until SetLink is called. The clock
@@ -70,7 +68,7 @@ type Prober struct {
 func New(name string, clock func() time.Duration) *Prober {
 	return &Prober{
 		name: name, clock: clock, listen: packetsocket.Network{}.Listen,
-		slots: make(chan struct{}, maxConcurrentProbes), liveness: livenessTable{hurry: wakeup.NewSignal(), hosts: map[netip.Addr]*host{}},
+		slots: make(chan struct{}, maxConcurrentProbes),
 	}
 }
 

@@ -1,4 +1,4 @@
-package serverreach
+package hosts
 
 import (
 	"net/netip"
@@ -8,10 +8,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
-	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
@@ -19,9 +20,9 @@ import (
 
 // director has one host for each of two VIPs.
 type director struct {
-	*Monitor
+	*CutOff
 	set   peers.Set
-	hosts [2]neighbor.Presence
+	hosts [2]Reach
 }
 
 // newPair returns two directors whose states reach each other at once.
@@ -32,13 +33,13 @@ func newPair() (pair [2]*director) {
 		d.set.Gossip.Members[0].State.Candidate = true
 		var replanned wakeup.Set[netstate.Key]
 		replanned.Add(netstate.Key{Addr: netip.MustParseAddr("192.0.2.0")}, netstate.Key{Addr: netip.MustParseAddr("192.0.2.1")})
-		d.Monitor = New(statetest.NewEnv(1, &d.set), Config{
+		d.CutOff = NewCutOff(statetest.NewEnv(1, &d.set), CutOffConfig{
 			Replanned: replanned.Take,
 			Plan: func(key netstate.Key) (desired plan.Desired, found bool) {
 				desired.State.Destinations = map[netstate.DestinationKey]netstate.Destination{{Addr: key.Addr}: {Weight: 1}}
 				return desired, true
 			},
-			Watch:        func(host netip.Addr) neighbor.Presence { return d.hosts[host.As4()[3]] },
+			Watch:        func(host netip.AddrPort) Reach { return d.hosts[host.Addr().As4()[3]] },
 			APIReachable: func() bool { return false },
 			Publish:      func(change func(*gossip.State)) { change(&pair[1-i].set.Gossip.Members[0].State) },
 		})
@@ -48,7 +49,7 @@ func newPair() (pair [2]*director) {
 }
 
 // run returns the last result of the first director.
-func run(pair [2]*director, d time.Duration) (last Result) {
+func run(pair [2]*director, d time.Duration) (last Comparison) {
 	for range d / (time.Second / 2) {
 		time.Sleep(time.Second / 2)
 		pair[1].Sync()
@@ -57,24 +58,24 @@ func run(pair [2]*director, d time.Duration) (last Result) {
 	return last
 }
 
-const alive, absent = neighbor.Alive, neighbor.Absent
+const alive, absent = Reached, Unreachable
 
 func TestSuccessors(t *testing.T) {
-	type hosts = [2]neighbor.Presence
+	type hosts = [2]Reach
 	moves := map[int][]string{0: {"peer"}}
 	for name, tc := range map[string]struct {
 		own, peer hosts
 		want      map[int][]string
 	}{
 		"cut off":                           {hosts{absent, alive}, hosts{alive, alive}, moves},
-		"cut off from hosts without ICMP":   {hosts{absent, absent}, hosts{neighbor.Resolved, alive}, moves},
-		"cut off behind ARP suppression":    {hosts{neighbor.Unresponsive, alive}, hosts{alive, alive}, moves},
+		"cut off from hosts without ICMP":   {hosts{absent, absent}, hosts{Resolved, alive}, moves},
+		"cut off behind ARP suppression":    {hosts{Silent, alive}, hosts{alive, alive}, moves},
 		"cut off, and another host is dead": {hosts{absent, absent}, hosts{alive, absent}, moves},
 		"a dead host":                       {hosts{absent, alive}, hosts{absent, alive}, nil},
-		"it died before the peer started":   {hosts{neighbor.Unresponsive, alive}, hosts{neighbor.Resolved, alive}, nil},
-		"a host has never answered":         {hosts{neighbor.Unknown, alive}, hosts{alive, alive}, nil},
+		"it died before the peer started":   {hosts{Silent, alive}, hosts{Resolved, alive}, nil},
+		"a host has never answered":         {hosts{Unknown, alive}, hosts{alive, alive}, nil},
 		"the peer lacks another host":       {hosts{absent, alive}, hosts{alive, absent}, map[int][]string{0: nil}},
-		"the peer may lack another host":    {hosts{absent, alive}, hosts{alive, neighbor.Unknown}, map[int][]string{0: nil}},
+		"the peer may lack another host":    {hosts{absent, alive}, hosts{alive, Unknown}, map[int][]string{0: nil}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			pair := newPair()
@@ -102,7 +103,7 @@ func TestFlappingServerAndHoldDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pair := newPair()
 		for i, step := range []struct {
-			own, peer neighbor.Presence
+			own, peer Reach
 			seconds   time.Duration
 			heldDown  bool
 		}{
@@ -122,4 +123,61 @@ func TestFlappingServerAndHoldDown(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestOnlyCurrentEvidenceMovesAVIP(t *testing.T) {
+	for name, wait := range map[string]func([2]*director) Comparison{
+		"the peer is dead": func(pair [2]*director) Comparison {
+			pair[0].set.Gossip.Members[0].Liveness = liveness.Status{State: liveness.Dead}
+			return run(pair, time.Minute)
+		},
+		"this process has stalled": func(pair [2]*director) Comparison {
+			time.Sleep(time.Minute)
+			return run(pair, time.Second)
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			pair := newPair()
+			pair[0].hosts = [2]Reach{absent, alive}
+			pair[1].hosts = [2]Reach{alive, alive}
+			run(pair, time.Second)
+			if got := wait(pair); got.HeldDown {
+				t.Errorf("%s: the result is %+v, want none", name, got)
+			}
+		})
+	}
+}
+
+func TestOneHostThatAnswersServesAVIP(t *testing.T) {
+	var desired plan.Desired
+	desired.State.Destinations = map[netstate.DestinationKey]netstate.Destination{}
+	last := worker
+	for range 8 {
+		last = last.Next()
+		desired.State.Destinations[netstate.DestinationKey{Addr: last, Port: 80}] = netstate.Destination{Weight: 1}
+	}
+	set, _ := hostsOf(desired)
+	got := set.reach(func(host netip.AddrPort) Reach {
+		return map[bool]Reach{true: alive, false: absent}[host == netip.AddrPortFrom(last, 80)]
+	})
+	if got != Reached {
+		t.Errorf("the reach is %d, although the last of 8 hosts answers", got)
+	}
+}
+
+func TestDirectorWithoutRouteIsCutOffUnlessTheServersAreInAnotherRack(t *testing.T) {
+	for _, rackBound := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			pair := newPair()
+			pair[1].hosts = [2]Reach{alive, alive}
+			pair[0].cfg.Plan = func(netstate.Key) (desired plan.Desired, found bool) {
+				desired.Servers = map[netstate.DestinationKey]plan.Server{{Addr: worker}: {Reason: v1alpha1.ReasonNotAdjacent}}
+				desired.Policies = map[netstate.ServiceKey]*plan.Policy{{}: {RackBound: rackBound}}
+				return desired, true
+			}
+			if got := run(pair, 5*time.Second); got.HeldDown == rackBound {
+				t.Errorf("with RackBound = %t, the result is %+v", rackBound, got)
+			}
+		})
+	}
 }

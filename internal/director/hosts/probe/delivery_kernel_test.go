@@ -1,6 +1,6 @@
 //go:build kernel
 
-package checks
+package probe
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -20,25 +21,25 @@ func TestRemoteProbeFindsTheRules(t *testing.T) {
 	network := netlab.NewNetwork(t)
 	director := network.Host("192.0.2.1/24", "2001:db8::1/64")
 	node := network.Host("192.0.2.2/24", "2001:db8::2/64")
-	expect := func(want Delivery) {
+	expect := func(want hosts.Delivery) {
 		t.Helper()
 		for _, address := range []string{"192.0.2.2:7960", "[2001:db8::2]:7960"} {
 			if err := director.Refused("tcp", address); err != nil {
 				t.Errorf("an ordinary connection to %s: %v", address, err)
 			}
-			var got Delivery
+			var got hosts.Delivery
 			err := director.Do(func() error {
-				got = ProbeRemoteDelivery(netip.MustParseAddrPort(address))
+				got = RemoteDelivery(netip.MustParseAddrPort(address))
 				return nil
 			})
 			if err != nil || got != want {
-				t.Errorf("ProbeRemoteDelivery(%s) = %d, %v, want %d", address, got, err, want)
+				t.Errorf("RemoteDelivery(%s) = %d, %v, want %d", address, got, err, want)
 			}
 		}
 	}
-	expect(RulesMissing)
+	expect(hosts.RulesMissing)
 	addRules(t, node)
-	expect(RulesPresent)
+	expect(hosts.RulesPresent)
 }
 
 func addRules(t *testing.T, node *netlab.NS) {
@@ -63,11 +64,11 @@ func TestProbeIgnoresSourceBasedRoutes(t *testing.T) {
 			name        string
 			withLAN     bool
 			hostOfRules int
-			want        Delivery
+			want        hosts.Delivery
 		}{
-			{"the LAN and a default route", true, 2, RulesPresent},
-			{"only a default route", false, 2, RulesPresent},
-			{"only the router has rules", true, 3, RulesMissing},
+			{"the LAN and a default route", true, 2, hosts.RulesPresent},
+			{"only a default route", false, 2, hosts.RulesPresent},
+			{"only the router has rules", true, 3, hosts.RulesMissing},
 		} {
 			t.Run(address(1).Addr().String()+" "+tc.name, func(t *testing.T) {
 				const director, node, router = 1, 2, 3
@@ -88,8 +89,8 @@ func TestProbeIgnoresSourceBasedRoutes(t *testing.T) {
 				addRules(t, hosts[tc.hostOfRules])
 				must(t, hosts[director].Ping(via.String()))
 				must(t, hosts[director].Do(func() error {
-					if got := ProbeDelivery(to, false); got != tc.want {
-						t.Errorf("ProbeDelivery(%s) = %d, want %d", to, got, tc.want)
+					if got := Delivery(to, false); got != tc.want {
+						t.Errorf("Delivery(%s) = %d, want %d", to, got, tc.want)
 					}
 					return nil
 				}))

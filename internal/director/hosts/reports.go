@@ -1,11 +1,10 @@
-package serverreach
+package hosts
 
 import (
 	"net/netip"
 	"slices"
 
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
-	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 )
 
 // report is a peer's gossip.Servers.Unserved.
@@ -21,7 +20,7 @@ func reportsOf(view gossip.View, apiReachable bool) (all reports) {
 	for _, m := range view.Members {
 		// A peer without the API server may lack a VIP altogether.
 		current := m.State.APIReachable || !apiReachable
-		if m.Liveness.Heard() && !m.Relayed && m.State.Candidate && m.State.Servers.Unserved != nil && current {
+		if isCurrent(m) && m.State.Candidate && m.State.Servers.Unserved != nil && current {
 			all = append(all, report{m.Node, m.State.Servers.Unserved})
 		}
 	}
@@ -34,7 +33,10 @@ func (r report) lists(hash gossip.AddressHash) bool {
 }
 
 func (r report) serves(vip netip.Addr) bool {
-	return len(r.unserved) == 0 || !r.lists(gossip.HashOf(vip)) && !r.lists(gossip.HashOf(vip)|gossip.Unresponsive)
+	if len(r.unserved) == 0 {
+		return true
+	}
+	return !r.lists(gossip.HashOf(vip)) && !r.lists(gossip.HashOf(vip)|gossip.Unresponsive)
 }
 
 func (all reports) unresponsive(vip netip.Addr) bool {
@@ -42,14 +44,14 @@ func (all reports) unresponsive(vip netip.Addr) bool {
 }
 
 // encode returns gossip.Servers.Unserved. A nil map means that nothing is known.
-func encode(unserved map[netip.Addr]neighbor.Presence) []gossip.AddressHash {
+func encode(unserved map[netip.Addr]Reach) []gossip.AddressHash {
 	if unserved == nil || len(unserved) > gossip.MaxUnserved {
 		return nil
 	}
 	list := []gossip.AddressHash{}
-	for vip, presence := range unserved {
+	for vip, reach := range unserved {
 		hash := gossip.HashOf(vip)
-		if presence == neighbor.Unresponsive {
+		if reach == Silent {
 			hash |= gossip.Unresponsive
 		}
 		list = append(list, hash)
