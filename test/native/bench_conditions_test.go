@@ -69,8 +69,9 @@ func TestBenchTakeoverConditions(t *testing.T) {
 		layouts = append(layouts, c.layout)
 	}
 	times, changes := make([][]time.Duration, len(all)), make([]int, len(all))
-	together(t, newSegments(t, layouts...), func(s *segment) {
-		for range *cuts / 10 {
+	segments := newSegments(t, layouts...)
+	for range *cuts / 10 {
+		together(t, segments, func(s *segment) {
 			sleepBetween(0, time.Second)
 			end := all[s.number].begin(s)
 			times[s.number] = append(times[s.number], s.powerCut(t))
@@ -80,9 +81,13 @@ func TestBenchTakeoverConditions(t *testing.T) {
 			}
 			// The successor's process has never been active before.
 			changes[s.number] = max(changes[s.number], roleChanges(t, s.active))
-			s.reboot(t)
-		}
-	})
+			if took := times[s.number]; took[len(took)-1] > 480*ms && s.number < len(all)-1 {
+				t.Logf("%s: %s\n%s", all[s.number].name, took[len(took)-1], rigtest.Sh(t, "", "tail -n 14 "+network.Log(s.active.Name+"-director")))
+			}
+		})
+		// Starting directors would take the CPUs from the other segments' takeovers.
+		together(t, segments, func(s *segment) { s.reboot(t) })
+	}
 	results := newTable("Condition, with the defaults")
 	for i, c := range all {
 		results.setDistribution(c.name, times[i])
