@@ -33,6 +33,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/natcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
+	"github.com/lvs-operator/lvs-operator/internal/director/staleflows"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
@@ -112,8 +113,9 @@ func (c *cluster) directorConfig(k *kernel.Client, log *slog.Logger) director.Co
 		Namespace: o.namespace,
 		Kernel:    kernelOf(k),
 		Network: director.Network{
-			Announcer:  announcerFactory(k),
-			FailStatic: k.FailStatic(),
+			Announcer:   announcerFactory(k),
+			FailStatic:  k.FailStatic(),
+			CorrectSync: staleflows.Run,
 			Hosts: hosts.Probes{
 				NewPinger:      func() hosts.Pinger { return &ping.Sockets{} },
 				TCP:            probe.TCP,

@@ -23,6 +23,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
@@ -72,6 +73,8 @@ type Network struct {
 	Ping func(ctx context.Context, index int, targets []netip.Addr) map[netip.Addr]bool
 	// Hosts probes the hosts of real servers. Its zero value leaves them to ARP and NDP alone.
 	Hosts hosts.Probes
+	// CorrectSync is staleflows.Run. Nil disables that.
+	CorrectSync func(context.Context, ipvs.SyncDaemon, netip.Addr, func(netstate.Key) netstate.State) error
 }
 
 // Config configures a Director. Its callbacks must not block.

@@ -1,7 +1,9 @@
 package director
 
 import (
+	"context"
 	"log/slog"
+	"net/netip"
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director/advertise"
@@ -15,6 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
@@ -68,7 +71,7 @@ func (s *session) wireForwarding(restored *checkpoint.Checkpoint) {
 		Passwords: sh.bgpPasswords,
 		Sloppy:    s.relay.Sloppy,
 	})
-	s.connSync = handoff.NewConnSync(s.env, sh.cfg.Kernel)
+	s.connSync = s.newConnSync()
 	s.preparer = uplink.NewPreparer(s.env, uplink.PreparerConfig{
 		Kernel:       sh.cfg.Kernel,
 		Worker:       worker,
@@ -110,6 +113,20 @@ func (s *session) wireLiveness(restored []checkpoint.Group) {
 		OnTransition: s.onTransition,
 		OnDamping:    s.onDamping,
 	})
+}
+
+func (s *session) newConnSync() *handoff.ConnSync {
+	connSync := handoff.NewConnSync(s.env, s.director.cfg.Kernel)
+	observed := func(key netstate.Key) netstate.State {
+		outcome, _ := s.director.Plans.Worker.Store.Outcome(key)
+		return outcome.State
+	}
+	if correct := s.director.cfg.Network.CorrectSync; correct != nil {
+		connSync.Correct = func(ctx context.Context, daemon ipvs.SyncDaemon, source netip.Addr) error {
+			return correct(ctx, daemon, source, observed)
+		}
+	}
+	return connSync
 }
 
 // wireChecks creates the parts that examine this director and its real servers.

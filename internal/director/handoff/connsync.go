@@ -45,6 +45,9 @@ type SyncStatus struct {
 
 // ConnSync keeps the kernel's sync daemons configured as the pool specifies.
 type ConnSync struct {
+	// Correct is staleflows.Run, or nil. Set it before Run.
+	Correct func(ctx context.Context, daemon ipvs.SyncDaemon, source netip.Addr) error
+
 	env            *state.Env
 	kernel         SyncKernel
 	recheck, audit wakeup.Signal
@@ -54,6 +57,8 @@ type ConnSync struct {
 	applied      *ipvs.Sync
 	binding      string
 	reportedCold bool
+	// stopCorrecting is nil unless Correct runs.
+	stopCorrecting func()
 
 	mu    sync.Mutex
 	state ipvs.SyncState
@@ -80,6 +85,7 @@ func (c *ConnSync) Run(ctx context.Context) {
 	)
 	stopWatch := func() {}
 	defer func() { stopWatch() }()
+	defer c.restartCorrections(ctx, ipvs.SyncDaemon{}, ipvs.SyncState{})
 	for {
 		desired, ready := c.desired()
 		if ready && (!time.Now().Before(nextAudit) || !reflect.DeepEqual(c.applied, &desired) || c.binding != c.currentBinding()) {
@@ -176,11 +182,39 @@ func (c *ConnSync) apply(ctx context.Context, desired ipvs.Sync) error {
 	if current.Running && current.Since != before.Since {
 		c.env.Log.Info("Connection sync is running", "interface", desired.Interface, "syncID", desired.ID, "from", current.Source)
 	}
+	if current != before || c.stopCorrecting == nil {
+		c.restartCorrections(ctx, desired.SyncDaemon, current)
+	}
 	if errChanged || current != before {
 		c.env.Changed(netstate.Key{})
 		c.env.Reevaluate()
 	}
 	return err
+}
+
+// restartCorrections stops Correct, and starts it again if the daemons run.
+func (c *ConnSync) restartCorrections(ctx context.Context, daemon ipvs.SyncDaemon, current ipvs.SyncState) {
+	if c.stopCorrecting != nil {
+		c.stopCorrecting()
+		c.stopCorrecting = nil
+	}
+	if c.Correct == nil || !current.Running || !current.Source.Is4() {
+		return
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		for ctx.Err() == nil {
+			if err := c.Correct(ctx, daemon, current.Source); err != nil {
+				c.env.RetryLog.Warn("Failed to remove synced UDP flows of former real servers; retrying", "error", err)
+			}
+			wakeup.Sleep(ctx, syncRetryInterval)
+		}
+	})
+	c.stopCorrecting = func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 // reportCold reports a change of SyncStatus.Cold, and returns the time until the next one.

@@ -85,7 +85,7 @@ func (s *Syncer) SyncConnections(ctx context.Context, want Sync) (SyncState, err
 	if want.Interface == "" {
 		return SyncState{}, s.disable(ctx)
 	}
-	want.SyncDaemon = want.withDefaults()
+	want.SyncDaemon = want.WithDefaults()
 	return s.start(ctx, want)
 }
 

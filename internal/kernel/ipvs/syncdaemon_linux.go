@@ -68,7 +68,8 @@ const (
 	daemonTTL       = 8
 )
 
-func (d SyncDaemon) withDefaults() SyncDaemon {
+// WithDefaults fills in the kernel's defaults.
+func (d SyncDaemon) WithDefaults() SyncDaemon {
 	d.Group = cmp.Or(d.Group, defaultSyncGroup)
 	d.Port = cmp.Or(d.Port, defaultSyncPort)
 	d.TTL = cmp.Or(d.TTL, 1)
@@ -77,7 +78,7 @@ func (d SyncDaemon) withDefaults() SyncDaemon {
 
 // matches reports whether a running daemon has these settings.
 func (d SyncDaemon) matches(running SyncDaemon) bool {
-	d = d.withDefaults()
+	d = d.WithDefaults()
 	if d.MaxLen == 0 {
 		d.MaxLen = running.MaxLen
 	}
@@ -130,7 +131,7 @@ func (t *Table) stopDaemon(ctx context.Context, role syncRole) error {
 }
 
 func (d SyncDaemon) attributes(role syncRole) *nl.RtAttr {
-	d = d.withDefaults()
+	d = d.WithDefaults()
 	a := nl.NewRtAttr(attrDaemon|unix.NLA_F_NESTED, nil)
 	a.AddRtAttr(daemonState, nl.Uint32Attr(uint32(role)))
 	a.AddRtAttr(daemonInterface, nl.ZeroTerminated(d.Interface))

@@ -61,10 +61,11 @@ func (s Sync) ipv4Members() []netip.Addr {
 // rules accepts sync datagrams from members and drops all others. Later fragments have no port and
 // pass, but are useless without the first.
 func (s Sync) rules() []nft.Rule {
-	return []nft.Rule{
-		nft.NewRule("sync from directors", s.isSync(), nft.IPv4.Saddr().In(syncSet), nft.Counter(), nft.Accept()),
-		nft.NewRule("sync from other hosts", s.isSync(), nft.Drop()),
+	rules := []nft.Rule{nft.NewRule("sync from directors", s.isSync(), nft.IPv4.Saddr().In(syncSet), nft.Counter(), nft.Accept())}
+	if len(s.Members) > 0 {
+		rules = append(rules, nft.NewRule("corrections from this node", s.isSync(), nft.SourceIsLocal(), nft.Counter(), nft.Accept()))
 	}
+	return append(rules, nft.NewRule("sync from other hosts", s.isSync(), nft.Drop()))
 }
 
 // isSync matches datagrams to the group and to any of the daemon's ports.
