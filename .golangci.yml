@@ -120,7 +120,7 @@ linters:
             - github.com/lvs-operator/lvs-operator/api
             - github.com/lvs-operator/lvs-operator/internal/flowcache$
             - github.com/lvs-operator/lvs-operator/internal/health
-            - github.com/lvs-operator/lvs-operator/internal/live
+            - github.com/lvs-operator/lvs-operator/internal/telemetry
             - github.com/lvs-operator/lvs-operator/internal/netstate
             - github.com/lvs-operator/lvs-operator/internal/plan
         kernel:

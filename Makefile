@@ -24,7 +24,7 @@ tool     = $$($(CLUSTER) tools $(1))
 
 # Packages whose tests need a kernel with IPVS: they run in two guests.
 KERNEL_PACKAGES_1 := ./internal/kernel ./internal/kernel/loopback ./internal/kernel/netdev ./internal/kernel/route ./internal/nftables/guard ./internal/nftables/lasthop ./internal/flowcache/reconciler
-KERNEL_PACKAGES_2 := ./internal/director/hosts/probe ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/l2/reachability ./internal/l2/announce ./internal/realserver ./internal/realserver/pods ./cmd/realserver ./test/rulesets ./test/modules
+KERNEL_PACKAGES_2 := ./internal/director/hosts/probe ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/l2/vipprobe ./internal/l2/announce ./internal/realserver ./internal/realserver/pods ./cmd/realserver ./test/rulesets ./test/modules
 # test/modules needs a guest of its own.
 SHARED_GUEST_PACKAGES := $(filter-out ./test/modules,$(KERNEL_PACKAGES_1) $(KERNEL_PACKAGES_2))
 CHECK_BPF = $(GO) test -tags programs -count=1 ./internal/flowcache/program -run TestObjectMatchesSource
@@ -223,13 +223,13 @@ e2e-update: e2e-rollback ## Upgrade from earlier versions (FROM) and roll back (
 .PHONY: test-release
 test-release: ## Install the files of make release VERSION=... as a user would, also on a cluster, and compare a second build.
 	@test -f $(RELEASE)/checksums.txt || { echo "Run make release VERSION=v0.4.0 first, and pass the same VERSION."; exit 2; }
-	$(GO) test -tags release -count=1 -timeout 60m ./test/release -args -release $(RELEASE)
+	$(GO) test -tags release -count=1 -timeout 60m ./test/artifacts -args -release $(RELEASE)
 	$(GO) test -tags e2e,release -count=1 -timeout 30m -run TestRelease ./test/e2e -args $(LAB_FLAGS) -release $(RELEASE)
 
 # The specs must have the version of the cluster.
 .PHONY: e2e-kubernetes
 e2e-kubernetes: ## Run the load balancer specs of Kubernetes, and write the results to docs/reference/conformance.md.
-	@LVS_KUBERNETES=pinned $(GO) run ./hack/specs --docs docs/reference/conformance.md
+	@LVS_KUBERNETES=pinned $(GO) run ./hack/conformance --docs docs/reference/conformance.md
 
 .PHONY: bench-datapath
 bench-datapath: ## Compare the cost per packet and connection with bare IPVS, keepalived, kube-proxy and HAProxy.

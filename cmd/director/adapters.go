@@ -14,8 +14,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/controllers/virtualserver"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director"
+	"github.com/lvs-operator/lvs-operator/internal/director/arppolicy"
 	"github.com/lvs-operator/lvs-operator/internal/director/inspect"
-	"github.com/lvs-operator/lvs-operator/internal/director/l2"
 	"github.com/lvs-operator/lvs-operator/internal/director/report"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
@@ -213,8 +213,8 @@ func kernelOf(k *kernel.Client) director.NodeKernel {
 }
 
 // announcerFactory returns the constructor of the ARP and NDP announcers.
-func announcerFactory(k *kernel.Client) func(announce.Config) (l2.Announcer, error) {
-	return func(cfg announce.Config) (l2.Announcer, error) {
+func announcerFactory(k *kernel.Client) func(announce.Config) (arppolicy.Announcer, error) {
+	return func(cfg announce.Config) (arppolicy.Announcer, error) {
 		cfg.Neighbors = neighbors{k.Links, cfg.Interface}
 		return announce.New(cfg)
 	}

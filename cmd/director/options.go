@@ -13,9 +13,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
-	"github.com/lvs-operator/lvs-operator/internal/live/export"
 	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry/export"
 )
 
 type options struct {

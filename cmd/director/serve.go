@@ -22,13 +22,13 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
-	"github.com/lvs-operator/lvs-operator/internal/live"
-	"github.com/lvs-operator/lvs-operator/internal/live/export"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/untracked"
 	"github.com/lvs-operator/lvs-operator/internal/platform/capability"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry/export"
 )
 
 // serve runs the director until ctx ends.
@@ -100,7 +100,9 @@ func liveData(o options, c *cluster, client *kernel.Client, log *slog.Logger) *e
 	}
 }
 
-func capacity() (live.Capacity, error) { return inspect.Capacity("/proc", debug.SetMemoryLimit(-1)) }
+func capacity() (telemetry.Capacity, error) {
+	return inspect.Capacity("/proc", debug.SetMemoryLimit(-1))
+}
 
 // cleanup removes what directors left on the node. It also removes the agent's tables and filters, which would
 // go stale without an agent. A running agent recreates them.

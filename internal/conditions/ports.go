@@ -8,9 +8,9 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
-	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // nodeCheckName is not a valid name in the API, so it cannot collide with a user's check.
@@ -18,14 +18,14 @@ const nodeCheckName = "(node)"
 
 // Ports describes each port of a VIP, sorted and without traffic. Servers get their states by the
 // same rules as in a VirtualServer's status.
-func Ports(address Address, report func(health.Probe) health.Report) []live.Port {
+func Ports(address Address, report func(health.Probe) health.Report) []telemetry.Port {
 	in := Outcome{Report: report}
-	expanded, servers := expandPods(in, address), map[netstate.ServiceKey][]live.Server{}
+	expanded, servers := expandPods(in, address), map[netstate.ServiceKey][]telemetry.Server{}
 	described := map[netstate.DestinationKey]bool{}
 	for key, destination := range address.State.Destinations {
 		if server, ok := unplannedServer(address.Desired, key, destination); ok {
 			servers[key.Service] = append(servers[key.Service], server)
-			described[key] = server.Kind != live.Node
+			described[key] = server.Kind != telemetry.Node
 		}
 	}
 	for _, key := range destinationsOf(expanded.Desired) {
@@ -33,24 +33,26 @@ func Ports(address Address, report func(health.Probe) health.Report) []live.Port
 			servers[key.Service] = append(servers[key.Service], plannedServer(in, expanded, key))
 		}
 	}
-	ports := make([]live.Port, 0, len(address.Desired.Owners))
+	ports := make([]telemetry.Port, 0, len(address.Desired.Owners))
 	for key, owner := range address.Desired.Owners {
 		_, lost := address.QuorumLost[key]
-		slices.SortFunc(servers[key], func(a, b live.Server) int { return cmp.Or(a.Address.Compare(b.Address), cmp.Compare(a.Kind, b.Kind)) })
-		ports = append(ports, live.Port{
-			Target: live.TargetOf(key), Owner: live.Owner{Namespace: owner.Namespace, VirtualServer: owner.Name},
+		slices.SortFunc(servers[key], func(a, b telemetry.Server) int {
+			return cmp.Or(a.Address.Compare(b.Address), cmp.Compare(a.Kind, b.Kind))
+		})
+		ports = append(ports, telemetry.Port{
+			Target: telemetry.TargetOf(key), Owner: telemetry.Owner{Namespace: owner.Namespace, VirtualServer: owner.Name},
 			Scheduler: address.State.Services[key].Scheduler, Marked: key.Marked, Proxied: address.Desired.Policy(key).Proxied,
 			Ranges: rangesOf(address.Desired, key), QuorumLost: lost, Servers: servers[key], NoEndpoints: address.Desired.Policy(key).NoEndpoints,
 		})
 	}
-	slices.SortFunc(ports, func(a, b live.Port) int { return a.Compare(b.Target) })
+	slices.SortFunc(ports, func(a, b telemetry.Port) int { return a.Compare(b.Target) })
 	return ports
 }
 
-func rangesOf(desired plan.Desired, key netstate.ServiceKey) (ranges []live.PortRange) {
+func rangesOf(desired plan.Desired, key netstate.ServiceKey) (ranges []telemetry.PortRange) {
 	if desired.Policy(key).SeveralPorts {
 		for _, r := range desired.State.PortsOf(key) {
-			ranges = append(ranges, live.PortRange{Protocol: r.Protocol.String(), First: r.First, Last: r.Last})
+			ranges = append(ranges, telemetry.PortRange{Protocol: r.Protocol.String(), First: r.First, Last: r.Last})
 		}
 	}
 	return ranges
@@ -58,9 +60,9 @@ func rangesOf(desired plan.Desired, key netstate.ServiceKey) (ranges []live.Port
 
 // unplannedServer describes a destination in the kernel that is not a real server of the plan: a
 // node, the sorry server, or a server that drains after its removal.
-func unplannedServer(desired plan.Desired, key netstate.DestinationKey, destination netstate.Destination) (live.Server, bool) {
-	server := live.Server{
-		Kind: live.RealServer, Address: netip.AddrPortFrom(key.Addr, key.Port),
+func unplannedServer(desired plan.Desired, key netstate.DestinationKey, destination netstate.Destination) (telemetry.Server, bool) {
+	server := telemetry.Server{
+		Kind: telemetry.RealServer, Address: netip.AddrPortFrom(key.Addr, key.Port),
 		Method: destination.Method.String(), Weight: destination.Weight, State: string(v1alpha1.ObservedDraining),
 	}
 	if destination.Weight > 0 {
@@ -68,12 +70,12 @@ func unplannedServer(desired plan.Desired, key netstate.DestinationKey, destinat
 	}
 	switch _, planned := desired.Server(key); {
 	case desired.IsNode(key, destination):
-		server.Kind = live.Node
+		server.Kind = telemetry.Node
 		server.Address = netip.AddrPortFrom(cmp.Or(desired.Nodes[key.Addr], key.Addr), key.Port)
 	case key.Addr == desired.Policy(key.Service).Sorry:
-		server.Kind = live.SorryServer
+		server.Kind = telemetry.SorryServer
 	case planned:
-		return live.Server{}, false
+		return telemetry.Server{}, false
 	default:
 		server.Reason = "no longer a real server"
 	}
@@ -81,13 +83,13 @@ func unplannedServer(desired plan.Desired, key netstate.DestinationKey, destinat
 }
 
 // plannedServer describes a real server. The address must be a result of expandPods.
-func plannedServer(in Outcome, address Address, key netstate.DestinationKey) live.Server {
+func plannedServer(in Outcome, address Address, key netstate.DestinationKey) telemetry.Server {
 	found := inspect(in, address, key, plan.Server{})
 	state := serverState{draining: address.Draining[key]}
 	state.add(found, newServiceSummary(address, key.Service))
 	observed := state.observe()
-	server := live.Server{
-		Kind: live.RealServer, Address: netip.AddrPortFrom(key.Addr, key.Port), Pod: found.server.Pod,
+	server := telemetry.Server{
+		Kind: telemetry.RealServer, Address: netip.AddrPortFrom(key.Addr, key.Port), Pod: found.server.Pod,
 		State: string(observed.state), Reason: observed.reason, Weight: found.weight,
 	}
 	if state.state != v1alpha1.RealServerDisabled {
@@ -108,11 +110,11 @@ func plannedServer(in Outcome, address Address, key netstate.DestinationKey) liv
 			check.Name = nodeCheckName
 		}
 		// With several ports, a check without a port of its own runs once for each.
-		if slices.ContainsFunc(server.Checks, func(c live.Check) bool { return c.Name == check.Name }) {
+		if slices.ContainsFunc(server.Checks, func(c telemetry.Check) bool { return c.Name == check.Name }) {
 			check.Name += fmt.Sprintf(" (%d, %s)", check.Probe.Target.Port, check.Probe.Target.Type)
 		}
 		if report := in.Report(check.Probe); !report.LastAttempt.IsZero() {
-			server.Checks = append(server.Checks, live.Check{
+			server.Checks = append(server.Checks, telemetry.Check{
 				Name: check.Name, Error: report.LastError, Seconds: report.LastDuration.Seconds(), Failures: report.Failures,
 			})
 		}

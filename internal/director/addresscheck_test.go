@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/l2"
+	"github.com/lvs-operator/lvs-operator/internal/director/arppolicy"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
@@ -42,7 +42,7 @@ func TestNewVIPWaitsUntilItsOwnerIsGone(t *testing.T) {
 			t.Error("the free VIP is not announced")
 		}
 		outcome, _ := p.Plans.Outcome(vip1)
-		if claimed := (l2.AddressClaimed{}); !errors.As(outcome.Err, &claimed) || claimed != (l2.AddressClaimed{VIP: vip1.Addr, MAC: rogue}) {
+		if claimed := (arppolicy.AddressClaimed{}); !errors.As(outcome.Err, &claimed) || claimed != (arppolicy.AddressClaimed{VIP: vip1.Addr, MAC: rogue}) {
 			t.Errorf("outcome %v, want the other host", outcome.Err)
 		}
 		if got := p.Status().Occupied; !slices.Equal(got, []netip.Addr{vip1.Addr}) {
@@ -52,11 +52,11 @@ func TestNewVIPWaitsUntilItsOwnerIsGone(t *testing.T) {
 			t.Error("the held plan is lost")
 		}
 		n.setOwners(vip1.Addr)
-		advance(l2.OccupiedInterval)
+		advance(arppolicy.OccupiedInterval)
 		if n.holds(vip1.Addr) {
 			t.Error("programmed after only a brief silence of the owner")
 		}
-		advance(2 * l2.ReleasedRounds * l2.RoundInterval)
+		advance(2 * arppolicy.ReleasedRounds * arppolicy.RoundInterval)
 		if outcome, _ := p.Plans.Outcome(vip1); !p.Announces(vip1.Addr) || outcome.Err != nil {
 			t.Errorf("not announced after the owner is gone: %v", outcome.Err)
 		}

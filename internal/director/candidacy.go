@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
-	"github.com/lvs-operator/lvs-operator/internal/director/plans"
+	"github.com/lvs-operator/lvs-operator/internal/director/pipeline"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
@@ -43,7 +43,7 @@ const (
 // candidacy decides whether the director may become active.
 type candidacy struct {
 	env           *state.Env
-	plans         *plans.Manager
+	plans         *pipeline.Manager
 	answeringPeer func() string
 	// plannedAt is when all plans were first known. It belongs to evaluate.
 	plannedAt time.Time

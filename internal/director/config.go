@@ -9,31 +9,31 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/arming"
-	"github.com/lvs-operator/lvs-operator/internal/director/arpprobe"
-	"github.com/lvs-operator/lvs-operator/internal/director/checks"
+	"github.com/lvs-operator/lvs-operator/internal/director/arppolicy"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
 	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
-	"github.com/lvs-operator/lvs-operator/internal/director/l2"
+	"github.com/lvs-operator/lvs-operator/internal/director/peerprobe"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
-	"github.com/lvs-operator/lvs-operator/internal/director/plans"
+	"github.com/lvs-operator/lvs-operator/internal/director/pipeline"
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
+	"github.com/lvs-operator/lvs-operator/internal/director/vipcheck"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
-	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // NodeKernel is everything that the parts of a director need from the kernel.
 type NodeKernel interface {
-	plans.Kernel
+	pipeline.Kernel
 	uplink.NodeKernel
 	uplink.LinkKernel
 	uplink.RouteKernel
@@ -46,8 +46,8 @@ type NodeKernel interface {
 
 // LinkProber probes hosts on one link, as a *neighbor.Prober does.
 type LinkProber interface {
-	checks.Network
-	arpprobe.Network
+	vipcheck.Network
+	peerprobe.Network
 	Poller() hosts.Link
 	SetLink(neighbor.Link)
 	// SetOwn sets the node's addresses on the link, without VIPs.
@@ -62,7 +62,7 @@ func (p linkProber) Poller() hosts.Link { return p.Prober.Poller() }
 // default to the network namespace of this process.
 type Network struct {
 	// Announcer creates the ARP and NDP announcer of one link.
-	Announcer func(announce.Config) (l2.Announcer, error)
+	Announcer func(announce.Config) (arppolicy.Announcer, error)
 	// Prober creates the prober of one link. The clock keeps running during a suspend.
 	Prober   func(link string, clock func() time.Duration) LinkProber
 	Connect  selfcheck.Connect
@@ -89,7 +89,7 @@ type Config struct {
 	Leases election.Leases
 	// IsNode reports whether an address is known to belong to a node. It may be nil.
 	IsNode func(netip.Addr) bool
-	// Workers is arpprobe.Config.Workers.
+	// Workers is peerprobe.Config.Workers.
 	Workers func() []netip.Addr
 	// APIServerCheck runs the health checks of that type. It may be nil.
 	APIServerCheck health.Checker
@@ -134,8 +134,8 @@ func withDefaults(cfg Config) Config {
 	}
 	if cfg.Network.Connect == nil {
 		cfg.Network.Connect = func(
-			ctx context.Context, from reachability.Prober, to reachability.Director, services []netstate.ServiceKey,
-		) ([]reachability.Result, error) {
+			ctx context.Context, from vipprobe.Prober, to vipprobe.Director, services []netstate.ServiceKey,
+		) ([]vipprobe.Result, error) {
 			return from.Probe(ctx, to, services)
 		}
 	}

@@ -7,7 +7,7 @@
 //   - roles: the elections, and the roles that result from them
 //   - advertise, routes: which VIPs to advertise by ARP and NDP, and by BGP
 //   - uplink: the announcement interfaces and the preparation of the node
-//   - l2, arpprobe, selfcheck, checks: ARP and NDP policy, and probes on a link
+//   - arppolicy, peerprobe, hosts, selfcheck, vipcheck: ARP and NDP policy, and probes on a link
 //   - handoff: the relay and connection sync
 //   - inspect: traffic and probes for the metrics and kubectl lvs
 //
@@ -29,13 +29,13 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
-	"github.com/lvs-operator/lvs-operator/internal/director/checks"
 	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
-	"github.com/lvs-operator/lvs-operator/internal/director/plans"
+	"github.com/lvs-operator/lvs-operator/internal/director/pipeline"
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
+	"github.com/lvs-operator/lvs-operator/internal/director/vipcheck"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
@@ -53,10 +53,10 @@ const checkpointDelay = 2 * time.Second
 // shared holds the parts that outlive a session.
 type shared struct {
 	// Plans accepts the plans of VIPs and reports their outcomes.
-	Plans   *plans.Manager
+	Plans   *pipeline.Manager
 	cfg     Config
 	peers   peers.Registry
-	checks  checks.Checks
+	checks  vipcheck.Checks
 	hosts   *hosts.Table
 	store   *checkpoint.Store
 	metrics *metrics
@@ -111,7 +111,7 @@ func New(cfg Config) *Director {
 	if cfg.APIServerCheck != nil {
 		checkers[health.APIServer] = cfg.APIServerCheck
 	}
-	d.Plans = plans.New(plans.Config{
+	d.Plans = pipeline.New(pipeline.Config{
 		Node:   cfg.Node,
 		NodeOf: func(mac ethernet.MAC) string { return d.peers.Snapshot().NodeByMAC(mac) },
 		Kernel: cfg.Kernel, Checkers: checkers, ListDesired: cfg.ListDesired,

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
-	"github.com/lvs-operator/lvs-operator/internal/director/l2"
+	"github.com/lvs-operator/lvs-operator/internal/director/arppolicy"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
@@ -413,7 +413,7 @@ func TestDeadDirectorsKernelIsOverriddenAndReported(t *testing.T) {
 			t.Errorf("conflicts = %+v with %d repeats", got, repeats)
 		}
 		changes := p.changes()
-		advance(l2.ConflictExpiry + time.Second)
+		advance(arppolicy.ConflictExpiry + time.Second)
 		if got := p.Status().Conflicts; got != nil || p.changes() == changes {
 			t.Errorf("a minute later: conflicts = %+v, %d status changes", got, p.changes()-changes)
 		}

@@ -30,7 +30,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
-	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
@@ -200,7 +200,7 @@ type fakeNode struct {
 	// dropping lists the peers that drop connections, and chains this node's dropping chains.
 	dropping []string
 	chains   []firewall.Chain
-	counts   reachability.Counts
+	counts   vipprobe.Counts
 	counted  []netstate.ServiceKey
 	// down holds the neighbors that fail a kernel probe.
 	down   map[netip.Addr]bool

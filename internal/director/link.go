@@ -7,17 +7,17 @@ import (
 	"sync"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/arming"
-	"github.com/lvs-operator/lvs-operator/internal/director/arpprobe"
-	"github.com/lvs-operator/lvs-operator/internal/director/checks"
-	"github.com/lvs-operator/lvs-operator/internal/director/l2"
+	"github.com/lvs-operator/lvs-operator/internal/director/arppolicy"
+	"github.com/lvs-operator/lvs-operator/internal/director/peerprobe"
 	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
+	"github.com/lvs-operator/lvs-operator/internal/director/vipcheck"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
-	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -26,17 +26,17 @@ type link struct {
 	name string
 	// armer, monitor and prober keep their state when a change of the pool's settings restarts the link.
 	armer   *arming.Armer
-	monitor *l2.Monitor
+	monitor *arppolicy.Monitor
 	// prober runs only on the primary, and silence only on the others.
-	prober    *arpprobe.Prober
-	silence   *arpprobe.Silence
-	announcer l2.Announcer
+	prober    *peerprobe.Prober
+	silence   *peerprobe.Silence
+	announcer arppolicy.Announcer
 	network   LinkProber
-	checks    *checks.Link
+	checks    *vipcheck.Link
 }
 
 // LinkOf returns the means to probe on the interface of a VIP, or nil while there is none.
-func (d *Director) LinkOf(vip netip.Addr) *checks.Link {
+func (d *Director) LinkOf(vip netip.Addr) *vipcheck.Link {
 	if s := d.current(); s != nil {
 		return s.links.named(s.env.View().Placement.LinkOf(vip)).checks
 	}
@@ -56,14 +56,14 @@ func (s *session) newLink(name string) (link, error) {
 	if l.name == "" {
 		armer := arming.New(s.env, s.director.cfg.Network.FailStatic, name, s.elections.Fence().Fresh)
 		l.armer = armer
-		l.monitor = l2.NewMonitor(s.env, l2.Config{
+		l.monitor = arppolicy.NewMonitor(s.env, arppolicy.Config{
 			Interface: name, VIPs: s.vips.On(name), PeerAnnounced: s.elections.PeerAnnounced, Owner: s.director.Plans.Addresses.Owner,
 			OnClaim: func(vip netip.Addr) {
 				s.director.metrics.claims.Inc()
 				armer.Claimed(vip)
 			},
 		})
-		l.prober = arpprobe.New(s.env, arpprobe.Config{
+		l.prober = peerprobe.New(s.env, peerprobe.Config{
 			Interface: name, Representative: s.vips.Representative, Plans: s.director.Plans.Worker.Store.Plans,
 			Report: s.elections.SetProbeResult, Ping: s.director.cfg.Network.Ping, Workers: s.director.cfg.Workers,
 		})
@@ -71,13 +71,13 @@ func (s *session) newLink(name string) (link, error) {
 	l.name = name
 	l.announcer = announcer
 	l.network = s.director.cfg.Network.Prober(name, s.env.Clock.Boot)
-	l.silence = &arpprobe.Silence{
+	l.silence = &peerprobe.Silence{
 		Env: s.env, Interface: name, Plans: s.director.Plans.Worker.Store.Plans,
 		Reach: s.director.hosts.OnLink, Changed: wakeup.NewSignal(),
 	}
-	l.checks = &checks.Link{
+	l.checks = &vipcheck.Link{
 		Network: l.network, Connect: s.director.cfg.Network.Connect, Firewall: s.firewall.FindChain,
-		Origin: func() (reachability.Prober, bool) { return selfcheck.Origin(s.env, name) },
+		Origin: func() (vipprobe.Prober, bool) { return selfcheck.Origin(s.env, name) },
 	}
 	return l, nil
 }

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/l2"
+	"github.com/lvs-operator/lvs-operator/internal/director/arppolicy"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
@@ -57,7 +57,7 @@ func (s *linkSet) requestProbe() {
 	}
 }
 
-// evidence is arpprobe.Prober.Evidence on the primary link.
+// evidence is peerprobe.Prober.Evidence on the primary link.
 func (s *linkSet) evidence(node string) (hasReference, proven bool) {
 	if links := s.all(); len(links) > 0 {
 		return links[0].prober.Evidence(node)
@@ -71,7 +71,7 @@ func (s *linkSet) peersChanged() {
 	}
 }
 
-// Ping implements l2.Links.
+// Ping implements arppolicy.Links.
 func (s *linkSet) Ping(ctx context.Context, vip netip.Addr) (replied, sent bool) {
 	if view := s.env.View(); s.ping != nil {
 		replied, sent = s.ping(ctx, view.Link(view.Placement.LinkOf(vip)).Index, []netip.Addr{vip})[vip]
@@ -87,11 +87,11 @@ func (s *linkSet) silence(name string) state.FaultKind {
 }
 
 // unseen returns the groups whose announcements are missing on any link, in order.
-func (s *linkSet) unseen() (all []l2.Unseen) {
+func (s *linkSet) unseen() (all []arppolicy.Unseen) {
 	for _, l := range s.all() {
 		all = append(all, l.monitor.Unseen()...)
 	}
-	slices.SortFunc(all, func(a, b l2.Unseen) int { return cmp.Compare(a.Group, b.Group) })
+	slices.SortFunc(all, func(a, b arppolicy.Unseen) int { return cmp.Compare(a.Group, b.Group) })
 	return slices.Compact(all)
 }
 
@@ -108,30 +108,30 @@ func (s *linkSet) updateNextHops() {
 		hops := slices.DeleteFunc(slices.Clone(view.Host.Facts.Gateways), func(addr netip.Addr) bool {
 			return view.Placement.LinkTo(addr) != l.name || slices.Contains(view.Placement.Gateways, addr)
 		})
-		routers, nodes := l2.SplitNextHops(hops, defaults, s.isNode)
+		routers, nodes := arppolicy.SplitNextHops(hops, defaults, s.isNode)
 		l.announcer.SetGateways(routers)
 		l.announcer.SetNodes(nodes)
 	}
 }
 
-// LinkOf implements l2.Links. A secondary interface must be prepared first, or the kernel of a
+// LinkOf implements arppolicy.Links. A secondary interface must be prepared first, or the kernel of a
 // standby would answer ARP there for the new VIP.
 func (s *linkSet) LinkOf(vip netip.Addr) (string, error) {
 	view := s.env.View()
 	switch name := view.Placement.LinkOf(vip); {
 	case view.FaultOf(vip).Kind == state.Down:
-		return "", l2.ErrLinkFailed
+		return "", arppolicy.ErrLinkFailed
 	case !view.Placed(), name != view.Placement.Primary && !slices.Contains(view.Host.Secondary, name):
 		return "", neighbor.ErrNotReady
 	case view.Routed(vip):
-		return "", l2.ErrRouted
+		return "", arppolicy.ErrRouted
 	default:
 		return name, nil
 	}
 }
 
-// Network implements l2.Links.
-func (s *linkSet) Network(name string) l2.Network { return s.named(name).network }
+// Network implements arppolicy.Links.
+func (s *linkSet) Network(name string) arppolicy.Network { return s.named(name).network }
 
 // Probe probes VIPs and hosts on their links at the same time. Targets on a secondary link that is
 // down count as silent, so that it cannot prevent a takeover.

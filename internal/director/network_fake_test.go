@@ -10,13 +10,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/arppolicy"
 	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
-	"github.com/lvs-operator/lvs-operator/internal/director/l2"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
-	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
@@ -72,7 +72,7 @@ type noSockets struct{}
 func (noSockets) Listen(int, ethernet.Family) (ethernet.Port, error) { return nil, syscall.ENODEV }
 func (noSockets) Member(int) (ethernet.Member, error)                { return nil, syscall.ENODEV }
 
-func (s *announcerSpy) wrap(cfg announce.Config) (l2.Announcer, error) {
+func (s *announcerSpy) wrap(cfg announce.Config) (arppolicy.Announcer, error) {
 	cfg.Network = noSockets{}
 	announcer, err := announce.New(cfg)
 	return spiedAnnouncer{announcer, s}, err
@@ -115,16 +115,16 @@ func (p *process) receive(claim announce.Claim) {
 }
 
 // connect reaches the services of all peers except those in dropping.
-func (n *fakeNode) connect(_ context.Context, from reachability.Prober, on reachability.Director, services []netstate.ServiceKey) ([]reachability.Result, error) {
+func (n *fakeNode) connect(_ context.Context, from vipprobe.Prober, on vipprobe.Director, services []netstate.ServiceKey) ([]vipprobe.Result, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	var results []reachability.Result
+	var results []vipprobe.Result
 	for _, service := range services {
-		state := reachability.Reached
+		state := vipprobe.Reached
 		if slices.Contains(n.dropping, on.Node) {
-			state = reachability.Dropped
+			state = vipprobe.Dropped
 		}
-		results = append(results, reachability.Result{Service: service, Director: on.Node, State: state, By: from.Node, At: time.Now()})
+		results = append(results, vipprobe.Result{Service: service, Director: on.Node, State: state, By: from.Node, At: time.Now()})
 	}
 	return results, nil
 }
@@ -149,10 +149,10 @@ func (n *fakeNode) setOwners(addr netip.Addr, macs ...ethernet.MAC) {
 }
 
 // Counts returns the same counters for every service.
-func (n *fakeNode) Counts(_ context.Context, services []netstate.ServiceKey) (map[netstate.ServiceKey]reachability.Counts, error) {
+func (n *fakeNode) Counts(_ context.Context, services []netstate.ServiceKey) (map[netstate.ServiceKey]vipprobe.Counts, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	counts := map[netstate.ServiceKey]reachability.Counts{}
+	counts := map[netstate.ServiceKey]vipprobe.Counts{}
 	n.counted = services
 	for _, service := range services {
 		counts[service] = n.counts

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
-	"github.com/lvs-operator/lvs-operator/internal/director/checks"
 	"github.com/lvs-operator/lvs-operator/internal/director/report"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
+	"github.com/lvs-operator/lvs-operator/internal/director/vipcheck"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
@@ -48,7 +48,7 @@ func (s *session) runLinks(ctx context.Context) {
 		s.preparer.Record(kernel.Facts{}, err)
 		s.awaitChange(ctx, err)
 	}
-	defer s.director.checks.Use(func(host netip.Addr) *checks.Link { return s.links.named(s.env.View().Placement.LinkTo(host)).checks })()
+	defer s.director.checks.Use(func(host netip.Addr) *vipcheck.Link { return s.links.named(s.env.View().Placement.LinkTo(host)).checks })()
 	defer s.director.hosts.UseLinks(func(host netip.Addr) string { return s.env.View().Placement.LinkTo(host) })()
 
 	var wg sync.WaitGroup

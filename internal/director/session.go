@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/advertise"
+	"github.com/lvs-operator/lvs-operator/internal/director/arppolicy"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
 	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
-	"github.com/lvs-operator/lvs-operator/internal/director/l2"
 	"github.com/lvs-operator/lvs-operator/internal/director/peerhealth"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
@@ -183,7 +183,7 @@ func (s *session) syncLoop(ctx context.Context, evaluated wakeup.Signal) {
 	)
 	for evaluated.Await(ctx) {
 		s.director.Urgent.Wait(ctx)
-		if answers := l2.KernelAnswers(s.env.View(), s.peerSet()); answers.Decided != 0 {
+		if answers := arppolicy.KernelAnswers(s.env.View(), s.peerSet()); answers.Decided != 0 {
 			worker.SetAnswers(answers)
 		}
 		worker.SetDirectorsKnown(directors.Sync(ctx))

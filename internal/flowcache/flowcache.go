@@ -8,8 +8,8 @@ package flowcache
 import (
 	"net/netip"
 
-	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // Service is a port or a range of ports of a VIP.
@@ -21,8 +21,8 @@ type Service struct {
 }
 
 // Target returns the first port.
-func (s Service) Target() live.Target {
-	return live.Target{VIP: s.VIP, Port: s.Ports.First, Protocol: s.Ports.Protocol.String()}
+func (s Service) Target() telemetry.Target {
+	return telemetry.Target{VIP: s.VIP, Port: s.Ports.First, Protocol: s.Ports.Protocol.String()}
 }
 
 // Desired is the desired state of a node's cache.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
-	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/failstatic"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
@@ -164,7 +164,7 @@ func failStatic(_ context.Context, ns *netlab.NS) error {
 
 func reachabilityCounters(ctx context.Context, ns *netlab.NS) error {
 	return ns.Do(func() error {
-		_, err := reachability.ReadCounts(ctx, []netstate.ServiceKey{service(vip4, 80), service(vip6, 80)})
+		_, err := vipprobe.ReadCounts(ctx, []netstate.ServiceKey{service(vip4, 80), service(vip6, 80)})
 		return err
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/diagnose"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 func (s *session) statusCommand() *cobra.Command {
@@ -100,7 +100,7 @@ func printPorts(out io.Writer, title string, ports []overview.Port) {
 	if len(ports) == 0 {
 		return
 	}
-	connections := func(t *live.Traffic) (active, inactive string) {
+	connections := func(t *telemetry.Traffic) (active, inactive string) {
 		if t == nil {
 			return "-", "-"
 		}
@@ -137,7 +137,7 @@ func serverCells(server *overview.Server) []string {
 	if server.Address.Port() == 0 {
 		address = server.Address.Addr().String()
 	}
-	name := map[live.Kind]string{live.RealServer: server.Pod, live.SorryServer: "(sorry server)", live.Node: "(node)"}[server.Kind]
+	name := map[telemetry.Kind]string{telemetry.RealServer: server.Pod, telemetry.SorryServer: "(sorry server)", telemetry.Node: "(node)"}[server.Kind]
 	if server.Spare {
 		name = strings.TrimSpace(name + " (spare)")
 	}

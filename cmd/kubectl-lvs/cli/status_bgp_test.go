@@ -10,7 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 func TestStatusShowsRacksAndPolicy(t *testing.T) {
@@ -18,7 +18,7 @@ func TestStatusShowsRacksAndPolicy(t *testing.T) {
 	vs.Spec.Addresses = []v1alpha1.IPAddress{"192.0.2.1", "192.0.2.2", "192.0.2.3"}
 	vs.Spec.Ports = []v1alpha1.Port{{Port: 80}, {Port: 443}}
 	ports := cluster.SpecPorts(&vs)
-	ports[2].Servers = []live.Server{{Kind: live.SorryServer, Weight: 1}}
+	ports[2].Servers = []telemetry.Server{{Kind: telemetry.SorryServer, Weight: 1}}
 	state := &cluster.State{VirtualServers: []v1alpha1.VirtualServer{vs}, Directors: make([]v1alpha1.Director, 2), Racks: map[string]string{"": "east"}}
 	state.Directors[0].Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionRoutePolicyEnforced}}
 	state.Directors[1].Name = "unreadable"

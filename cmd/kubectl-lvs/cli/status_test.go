@@ -9,7 +9,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 func TestSpareNodeDoesNotAppearAsDraining(t *testing.T) {
@@ -19,9 +19,9 @@ func TestSpareNodeDoesNotAppearAsDraining(t *testing.T) {
 	vs.Spec.Floating = &v1alpha1.Floating{}
 	node := netip.MustParseAddrPort("192.0.2.9:80")
 	port := cluster.SpecPorts(&vs)[0]
-	port.Servers = []live.Server{
-		{Kind: live.Node, Address: node, State: "Draining"},
-		{Kind: live.RealServer, Address: node, State: "Up", Pod: "node/b", Via: node.Addr()},
+	port.Servers = []telemetry.Server{
+		{Kind: telemetry.Node, Address: node, State: "Draining"},
+		{Kind: telemetry.RealServer, Address: node, State: "Up", Pod: "node/b", Via: node.Addr()},
 	}
 	state := &cluster.State{VirtualServers: []v1alpha1.VirtualServer{vs}, Directors: make([]v1alpha1.Director, 1)}
 	var out strings.Builder

@@ -13,7 +13,7 @@ import (
 	"k8s.io/cli-runtime/pkg/printers"
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 const (
@@ -73,7 +73,7 @@ func printTop(out io.Writer, o *overview.Overview, redraw bool) {
 	if redraw && printers.IsTerminal(out) {
 		fmt.Fprint(out, clearScreen)
 	}
-	packets := func(t *live.Traffic) float64 {
+	packets := func(t *telemetry.Traffic) float64 {
 		if t == nil || t.Rate == nil {
 			return -1
 		}
@@ -84,7 +84,7 @@ func printTop(out io.Writer, o *overview.Overview, redraw bool) {
 	for _, port := range o.Ports {
 		rows = append(rows, append([]string{port.Name(), port.Namespace + "/" + port.VirtualServer, orDash(port.Director)}, rateCells(port.Traffic)...))
 		for _, server := range port.Servers {
-			if server.Kind != live.Node {
+			if server.Kind != telemetry.Node {
 				rows = append(rows, append(serverCells(&server), rateCells(server.Traffic)...))
 			}
 		}
@@ -99,14 +99,14 @@ func printTop(out io.Writer, o *overview.Overview, redraw bool) {
 	printTable(out, rows)
 }
 
-func hitRate(t *live.Traffic) string {
+func hitRate(t *telemetry.Traffic) string {
 	if t.Cached == nil && t.Rate.CachedPackets == 0 || t.Rate.Packets == 0 {
 		return "-"
 	}
 	return fmt.Sprintf("%.0f%%", 100*t.Rate.CachedPackets/t.Rate.Packets)
 }
 
-func rateCells(t *live.Traffic) []string {
+func rateCells(t *telemetry.Traffic) []string {
 	switch {
 	case t == nil:
 		return []string{"-", "-", "-", "-", "-"}

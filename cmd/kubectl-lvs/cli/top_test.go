@@ -7,22 +7,22 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 func TestCachedColumn(t *testing.T) {
-	at := func(seconds int64, packets uint64, cached *live.Volume) *overview.Overview {
-		pod := live.Server{Via: netip.MustParseAddr("192.0.2.31"), Traffic: &live.Traffic{Received: live.Volume{Packets: packets}, Cached: cached}}
+	at := func(seconds int64, packets uint64, cached *telemetry.Volume) *overview.Overview {
+		pod := telemetry.Server{Via: netip.MustParseAddr("192.0.2.31"), Traffic: &telemetry.Traffic{Received: telemetry.Volume{Packets: packets}, Cached: cached}}
 		return &overview.Overview{Time: time.Unix(seconds, 0), Ports: []overview.Port{{Servers: []overview.Server{{Server: pod}}}}}
 	}
 	for name, tc := range map[string]struct {
-		before, after *live.Volume
+		before, after *telemetry.Volume
 		want          string
 	}{
 		"no cache":   {nil, nil, ""},
-		"first hits": {nil, &live.Volume{Packets: 50}, " 25%"},
-		"steady":     {&live.Volume{Packets: 50}, &live.Volume{Packets: 200}, " 75%"},
-		"reset":      {&live.Volume{Packets: 50}, &live.Volume{Packets: 10}, " 0%"},
+		"first hits": {nil, &telemetry.Volume{Packets: 50}, " 25%"},
+		"steady":     {&telemetry.Volume{Packets: 50}, &telemetry.Volume{Packets: 200}, " 75%"},
+		"reset":      {&telemetry.Volume{Packets: 50}, &telemetry.Volume{Packets: 10}, " 0%"},
 	} {
 		o := at(2, 300, tc.after)
 		o.AddRates(at(0, 100, tc.before))

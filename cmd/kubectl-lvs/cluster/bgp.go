@@ -12,8 +12,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // UsesBGP reports whether a director's pool uses BGP, without the permission to read the pool.
@@ -83,7 +83,7 @@ func (s *State) Withdrawn(ports Ports, directors ...v1alpha1.Director) map[netip
 			if before, seen := withdrawn[port.VIP]; seen && !before {
 				continue
 			}
-			usable := slices.ContainsFunc(port.Servers, func(server live.Server) bool { return server.Weight > 0 })
+			usable := slices.ContainsFunc(port.Servers, func(server telemetry.Server) bool { return server.Weight > 0 })
 			if port.Proxied {
 				usable = !port.NoEndpoints
 			}

@@ -17,7 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 const (
@@ -40,11 +40,11 @@ func (r Reporter) String() string {
 }
 
 // Ports holds the sorted ports of each reporter that has responded.
-type Ports map[Reporter][]live.Port
+type Ports map[Reporter][]telemetry.Port
 
 // Find returns a reporter's port, or nil.
-func (p Ports) Find(from Reporter, target live.Target) *live.Port {
-	if i, found := slices.BinarySearchFunc(p[from], target, func(port live.Port, t live.Target) int { return port.Compare(t) }); found {
+func (p Ports) Find(from Reporter, target telemetry.Target) *telemetry.Port {
+	if i, found := slices.BinarySearchFunc(p[from], target, func(port telemetry.Port, t telemetry.Target) int { return port.Compare(t) }); found {
 		return &p[from][i]
 	}
 	return nil
@@ -56,17 +56,17 @@ func (c *Client) Ports(ctx context.Context, s *State, from []Reporter, vip netip
 	if vip.IsValid() {
 		query.Set("vip", vip.String())
 	}
-	return requestAll[[]live.Port](ctx, c, s, from, request{http.MethodGet, live.PortsPath, query, portsTimeout})
+	return requestAll[[]telemetry.Port](ctx, c, s, from, request{http.MethodGet, telemetry.PortsPath, query, portsTimeout})
 }
 
 // Capacities requests the capacity of directors. Those of 0.5.0 and earlier report none.
-func (c *Client) Capacities(ctx context.Context, s *State, from []Reporter) (_ map[Reporter]live.Capacity, gaps []string) {
-	return requestAll[live.Capacity](ctx, c, s, from, request{http.MethodGet, live.CapacityPath, nil, portsTimeout})
+func (c *Client) Capacities(ctx context.Context, s *State, from []Reporter) (_ map[Reporter]telemetry.Capacity, gaps []string) {
+	return requestAll[telemetry.Capacity](ctx, c, s, from, request{http.MethodGet, telemetry.CapacityPath, nil, portsTimeout})
 }
 
 // Probe has all reporters probe a target at once.
-func (c *Client) Probe(ctx context.Context, s *State, from []Reporter, target live.Target) (_ map[Reporter]live.Probe, gaps []string) {
-	return requestAll[live.Probe](ctx, c, s, from, request{http.MethodPost, live.ProbePath, url.Values{"target": {target.String()}}, probeTimeout})
+func (c *Client) Probe(ctx context.Context, s *State, from []Reporter, target telemetry.Target) (_ map[Reporter]telemetry.Probe, gaps []string) {
+	return requestAll[telemetry.Probe](ctx, c, s, from, request{http.MethodPost, telemetry.ProbePath, url.Values{"target": {target.String()}}, probeTimeout})
 }
 
 type request struct {

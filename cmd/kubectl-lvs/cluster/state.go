@@ -16,8 +16,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // Values of the label app.kubernetes.io/component.
@@ -175,25 +175,25 @@ func (s *State) Reporters(servers ...v1alpha1.VirtualServer) (reporters []Report
 }
 
 // portGroups returns the ports of each IPVS service of a VirtualServer. The first one names it.
-func portGroups(spec *v1alpha1.VirtualServerSpec) [][]live.PortRange {
-	ports := make([]live.PortRange, len(spec.Ports))
+func portGroups(spec *v1alpha1.VirtualServerSpec) [][]telemetry.PortRange {
+	ports := make([]telemetry.PortRange, len(spec.Ports))
 	for i, p := range spec.Ports {
-		ports[i] = live.PortRange{Protocol: string(cmp.Or(p.Protocol, v1alpha1.ProtocolTCP)), First: uint16(p.Port), Last: uint16(max(p.Port, p.EndPort))}
+		ports[i] = telemetry.PortRange{Protocol: string(cmp.Or(p.Protocol, v1alpha1.ProtocolTCP)), First: uint16(p.Port), Last: uint16(max(p.Port, p.EndPort))}
 	}
 	size := 1
 	if spec.Floating != nil || spec.Persistence != nil && spec.Persistence.Scope == v1alpha1.PersistenceScopeVirtualServer {
-		slices.SortFunc(ports, live.PortRange.Compare)
+		slices.SortFunc(ports, telemetry.PortRange.Compare)
 		size = max(len(ports), 1)
 	}
 	return slices.Collect(slices.Chunk(ports, size))
 }
 
 // SpecPorts returns each IPVS service of each VIP of a VirtualServer, with only Target and Ranges set.
-func SpecPorts(vs *v1alpha1.VirtualServer) (ports []live.Port) {
+func SpecPorts(vs *v1alpha1.VirtualServer) (ports []telemetry.Port) {
 	for _, address := range vs.Spec.Addresses {
 		vip, _ := netip.ParseAddr(string(address)) // The API server has validated it.
 		for _, group := range portGroups(&vs.Spec) {
-			port := live.Port{Target: live.Target{VIP: vip, Port: group[0].First, Protocol: group[0].Protocol}}
+			port := telemetry.Port{Target: telemetry.Target{VIP: vip, Port: group[0].First, Protocol: group[0].Protocol}}
 			if len(group) > 1 || group[0].Last != port.Port {
 				port.Ranges = group
 			}
@@ -205,9 +205,9 @@ func SpecPorts(vs *v1alpha1.VirtualServer) (ports []live.Port) {
 
 // FromStatus completes one of SpecPorts from a VirtualServer's status, which combines all ports and lists
 // at most 64 servers. It also returns the director that the status names, or "".
-func FromStatus(vs *v1alpha1.VirtualServer, target *live.Port) (port live.Port, director string) {
-	port = live.Port{
-		Target: target.Target, Ranges: target.Ranges, Owner: live.Owner{Namespace: vs.Namespace, VirtualServer: vs.Name, Service: vs.Spec.ServiceName},
+func FromStatus(vs *v1alpha1.VirtualServer, target *telemetry.Port) (port telemetry.Port, director string) {
+	port = telemetry.Port{
+		Target: target.Target, Ranges: target.Ranges, Owner: telemetry.Owner{Namespace: vs.Namespace, VirtualServer: vs.Name, Service: vs.Spec.ServiceName},
 		Scheduler: string(vs.Spec.Scheduler), Proxied: vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodClusterProxy,
 	}
 	var address v1alpha1.AddressStatus
@@ -221,8 +221,8 @@ func FromStatus(vs *v1alpha1.VirtualServer, target *live.Port) (port live.Port, 
 		if err != nil || addr.Is4() != target.VIP.Is4() {
 			continue
 		}
-		server := live.Server{
-			Kind: live.RealServer, Address: netip.AddrPortFrom(addr, uint16(status.Port)), Pod: status.Pod, State: string(status.State), Reason: status.Reason,
+		server := telemetry.Server{
+			Kind: telemetry.RealServer, Address: netip.AddrPortFrom(addr, uint16(status.Port)), Pod: status.Pod, State: string(status.State), Reason: status.Reason,
 		}
 		// The status has a spare's configured weight, and not its weight in the kernel.
 		chosen := vs.Spec.Floating == nil || status.Address == address.ActiveServer
@@ -235,7 +235,7 @@ func FromStatus(vs *v1alpha1.VirtualServer, target *live.Port) (port live.Port, 
 }
 
 // SelectedNode returns the name of the node that is itself the real server, or "" for a pod or a host.
-func SelectedNode(server *live.Server) string {
+func SelectedNode(server *telemetry.Server) string {
 	if !plan.IsNodeServer(server.Pod) {
 		return ""
 	}
@@ -244,6 +244,6 @@ func SelectedNode(server *live.Server) string {
 }
 
 // IsSpare reports whether a server has weight 0 only because a floating address has chosen another.
-func IsSpare(vs *v1alpha1.VirtualServer, server *live.Server) bool {
+func IsSpare(vs *v1alpha1.VirtualServer, server *telemetry.Server) bool {
 	return vs.Spec.Floating != nil && server.State == string(v1alpha1.ObservedUp) && server.Weight == 0
 }

@@ -20,7 +20,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/diagnose"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 //go:embed page
@@ -118,7 +118,7 @@ func (h *handler) overview(r *http.Request) (any, error) {
 
 func (h *handler) why(r *http.Request) (any, error) {
 	query := r.URL.Query()
-	target, err := live.ParseTarget(query.Get("target"))
+	target, err := telemetry.ParseTarget(query.Get("target"))
 	if err != nil {
 		return nil, err
 	}

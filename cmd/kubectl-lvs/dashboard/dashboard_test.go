@@ -15,7 +15,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/diagnose"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // markup returns text that would create an element if the page parsed it.
@@ -34,10 +34,10 @@ func (oneEvent) List(_ context.Context, list client.ObjectList, _ ...client.List
 func start(t *testing.T) string {
 	t.Helper()
 	port := func(vip, problem string) overview.Port {
-		return overview.Port{Problem: problem, Live: true, Port: live.Port{
-			Target: live.Target{VIP: netip.MustParseAddr(vip), Port: 80, Protocol: "TCP"}, Owner: live.Owner{VirtualServer: markup("name")},
-			Traffic: &live.Traffic{Rate: &live.Rate{Bytes: 1500}},
-		}, Servers: []overview.Server{{Server: live.Server{State: "Down", Pod: markup("pod"), Reason: markup("reason")}}}}
+		return overview.Port{Problem: problem, Live: true, Port: telemetry.Port{
+			Target: telemetry.Target{VIP: netip.MustParseAddr(vip), Port: 80, Protocol: "TCP"}, Owner: telemetry.Owner{VirtualServer: markup("name")},
+			Traffic: &telemetry.Traffic{Rate: &telemetry.Rate{Bytes: 1500}},
+		}, Servers: []overview.Server{{Server: telemetry.Server{State: "Down", Pod: markup("pod"), Reason: markup("reason")}}}}
 	}
 	source := Source{
 		Objects: oneEvent{},

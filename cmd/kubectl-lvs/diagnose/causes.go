@@ -7,26 +7,26 @@ import (
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // The diagnosis reads typed fields, because messages may change. This file derives those fields for
 // directors up to 0.3.0, which send none. Their messages can no longer change.
 
 // causeOf also works for a server from a status, whose reason starts with the cause by the API's contract.
-func causeOf(server *live.Server) string {
+func causeOf(server *telemetry.Server) string {
 	prefix, _, _ := strings.Cut(server.Reason, ":")
 	return cmp.Or(server.Cause, prefix)
 }
 
 // natCommand returns the command for the causes RepliesDropped and FTPHelperLoaded, or "".
-func natCommand(server *live.Server) string {
+func natCommand(server *telemetry.Server) string {
 	_, allow, _ := strings.Cut(server.Reason, "; allow them: ")
 	_, unload, _ := strings.Cut(server.Reason, "; unload it: ")
 	return cmp.Or(server.Command, allow, unload)
 }
 
-func firewallCommand(chain *live.Chain) string {
+func firewallCommand(chain *telemetry.Chain) string {
 	_, command, _ := strings.Cut(chain.Advice, ": ")
 	return cmp.Or(chain.Command, command)
 }

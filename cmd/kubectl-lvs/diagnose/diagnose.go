@@ -20,7 +20,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 const (
@@ -33,7 +33,7 @@ const (
 type Cluster interface {
 	client.Reader
 	Ports(context.Context, *cluster.State, []cluster.Reporter, netip.Addr) (cluster.Ports, []string)
-	Probe(context.Context, *cluster.State, []cluster.Reporter, live.Target) (map[cluster.Reporter]live.Probe, []string)
+	Probe(context.Context, *cluster.State, []cluster.Reporter, telemetry.Target) (map[cluster.Reporter]telemetry.Probe, []string)
 }
 
 // Run diagnoses the ports that a query selects. It returns an error only if it cannot read the
@@ -63,7 +63,7 @@ func Run(ctx context.Context, c Cluster, state *cluster.State, q Query) (Report,
 	for _, e := range selected {
 		e.choosePort()
 		e.objects = readObjects(ctx, c, e.vs, e.port.Proxied, e.hops())
-		if len(e.inService(live.RealServer)) == 0 {
+		if len(e.inService(telemetry.RealServer)) == 0 {
 			e.objects.enable = enableCommand(ctx, c, e.vs, e.port.Servers)
 		}
 		path := e.follow()

@@ -11,7 +11,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // The scenarios in test/rig stage each cause for real. These tests cover incomplete and
@@ -23,20 +23,20 @@ type world struct {
 	state cluster.State
 	vs    *v1alpha1.VirtualServer
 	// ports and probes have an entry for each director that responds.
-	ports  map[string]*live.Port
-	probes map[string]*live.Probe
+	ports  map[string]*telemetry.Port
+	probes map[string]*telemetry.Probe
 }
 
 func (w *world) Ports(context.Context, *cluster.State, []cluster.Reporter, netip.Addr) (cluster.Ports, []string) {
 	all := cluster.Ports{}
 	for node, port := range w.ports {
-		all[directorOn(node)] = []live.Port{*port}
+		all[directorOn(node)] = []telemetry.Port{*port}
 	}
 	return all, nil
 }
 
-func (w *world) Probe(_ context.Context, _ *cluster.State, from []cluster.Reporter, _ live.Target) (map[cluster.Reporter]live.Probe, []string) {
-	all := map[cluster.Reporter]live.Probe{}
+func (w *world) Probe(_ context.Context, _ *cluster.State, from []cluster.Reporter, _ telemetry.Target) (map[cluster.Reporter]telemetry.Probe, []string) {
+	all := map[cluster.Reporter]telemetry.Probe{}
 	for _, reporter := range from {
 		all[reporter] = *w.probes[reporter.Node]
 	}
@@ -44,7 +44,7 @@ func (w *world) Probe(_ context.Context, _ *cluster.State, from []cluster.Report
 }
 
 func newWorld() *world {
-	w := &world{ports: map[string]*live.Port{}, probes: map[string]*live.Probe{}}
+	w := &world{ports: map[string]*telemetry.Port{}, probes: map[string]*telemetry.Probe{}}
 	w.state = cluster.State{AllNamespaces: true, SeesDirectors: true, SeesPods: true, VirtualServers: make([]v1alpha1.VirtualServer, 1)}
 	w.vs = &w.state.VirtualServers[0]
 	w.vs.ObjectMeta = metav1.ObjectMeta{Namespace: "shop", Name: "web"}
@@ -65,11 +65,11 @@ func newWorld() *world {
 			Spec:       corev1.PodSpec{NodeName: node}, Status: corev1.PodStatus{Phase: corev1.PodRunning},
 		})
 		port, _ := cluster.FromStatus(w.vs, &cluster.SpecPorts(w.vs)[0])
-		port.Announced, port.Traffic = node == "a", &live.Traffic{}
+		port.Announced, port.Traffic = node == "a", &telemetry.Traffic{}
 		w.ports[node] = &port
-		w.probes[node] = &live.Probe{Servers: []live.ServerProbe{{Address: port.Servers[0].Address, MAC: "mac-rs", VIP: live.Accepted, Direct: live.Accepted}}}
+		w.probes[node] = &telemetry.Probe{Servers: []telemetry.ServerProbe{{Address: port.Servers[0].Address, MAC: "mac-rs", VIP: telemetry.Accepted, Direct: telemetry.Accepted}}}
 	}
-	w.probes["b"].Responders, w.probes["b"].Through = []string{"mac-a"}, live.Accepted
+	w.probes["b"].Responders, w.probes["b"].Through = []string{"mac-a"}, telemetry.Accepted
 	return w
 }
 
@@ -103,23 +103,23 @@ func TestRun(t *testing.T) {
 		"a lone director's kernel may answer": {func(w *world) {
 			w.ports, w.state.Pods, w.state.Directors[0].Status.Conditions[0].Type = nil, nil, v1alpha1.ConditionKernelAnswers
 		}, "unknown"},
-		"the standby is disconnected":   {func(w *world) { *w.probes["b"] = live.Probe{Servers: []live.ServerProbe{{Absent: true}}} }, "ok"},
+		"the standby is disconnected":   {func(w *world) { *w.probes["b"] = telemetry.Probe{Servers: []telemetry.ServerProbe{{Absent: true}}} }, "ok"},
 		"the standby gets no ARP reply": {func(w *world) { w.probes["b"].Responders = nil }, "NotResolved"},
 		"a broken server is not a firewall": {func(w *world) {
-			w.probes["b"].Through, w.probes["a"].Servers[0].VIP, w.probes["a"].Firewall = live.Silent, live.Silent, &live.Chain{Unreadable: true}
+			w.probes["b"].Through, w.probes["a"].Servers[0].VIP, w.probes["a"].Firewall = telemetry.Silent, telemetry.Silent, &telemetry.Chain{Unreadable: true}
 		}, "VIPMissing"},
-		"packets vanish on the director":      {func(w *world) { w.probes["b"].Through = live.Silent }, "DroppedBeforeIPVS"},
-		"a lone director has a suspect chain": {func(w *world) { delete(w.ports, "b"); w.probes["a"].Firewall = &live.Chain{} }, "unknown"},
-		"a server routes the VIP back":        {func(w *world) { w.probes["a"].Servers[0].VIP = live.RoutedBack }, "VIPMissing"},
-		"a SYN flood beside real clients":     {func(w *world) { w.probes["a"].Servers[0].Routed = live.Handshakes{HalfOpen: 900, Completed: 1} }, "ok"},
+		"packets vanish on the director":      {func(w *world) { w.probes["b"].Through = telemetry.Silent }, "DroppedBeforeIPVS"},
+		"a lone director has a suspect chain": {func(w *world) { delete(w.ports, "b"); w.probes["a"].Firewall = &telemetry.Chain{} }, "unknown"},
+		"a server routes the VIP back":        {func(w *world) { w.probes["a"].Servers[0].VIP = telemetry.RoutedBack }, "VIPMissing"},
+		"a SYN flood beside real clients":     {func(w *world) { w.probes["a"].Servers[0].Routed = telemetry.Handshakes{HalfOpen: 900, Completed: 1} }, "ok"},
 		"NAT with a wrong gateway":            {func(w *world) { w.vs.Spec.ForwardingMethod, w.ports["a"].Servers[0].Reason = "NAT", "NoReply: none" }, "NoReply"},
-		"NAT to a closed port":                {func(w *world) { w.vs.Spec.ForwardingMethod, w.probes["a"].Servers[0].Direct = "NAT", live.Refused }, "NotListening"},
-		"a tunnel without an end":             {func(w *world) { w.vs.Spec.ForwardingMethod, w.probes["b"].Through = "TUN", live.Silent }, "TunnelBroken"},
+		"NAT to a closed port":                {func(w *world) { w.vs.Spec.ForwardingMethod, w.probes["a"].Servers[0].Direct = "NAT", telemetry.Refused }, "NotListening"},
+		"a tunnel without an end":             {func(w *world) { w.vs.Spec.ForwardingMethod, w.probes["b"].Through = "TUN", telemetry.Silent }, "TunnelBroken"},
 		"a secondary link is down":            {func(w *world) { notReady(w, "LinkDown") }, "LinkDown"},
 		"kube-proxy refuses": {func(w *world) {
 			w.vs.Spec.ServiceName = "web"
 			w.Reader = drainedObject{}
-			w.ports["a"].Proxied, w.ports["a"].Servers, w.probes["a"].Through, w.probes["b"].Through = true, nil, live.Refused, live.Refused
+			w.ports["a"].Proxied, w.ports["a"].Servers, w.probes["a"].Through, w.probes["b"].Through = true, nil, telemetry.Refused, telemetry.Refused
 		}, "NoReadyEndpoints"},
 		"a rejected VirtualServer has the same port": {func(w *world) {
 			w.state.VirtualServers = append(w.state.VirtualServers, *w.vs.DeepCopy())
@@ -130,7 +130,7 @@ func TestRun(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld()
 			tc.change(w)
-			report, err := Run(t.Context(), w, &w.state, Query{Target: live.Target{VIP: netip.MustParseAddr("192.0.2.1")}})
+			report, err := Run(t.Context(), w, &w.state, Query{Target: telemetry.Target{VIP: netip.MustParseAddr("192.0.2.1")}})
 			if err != nil {
 				t.Fatal(err)
 			}

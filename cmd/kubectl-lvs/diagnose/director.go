@@ -10,8 +10,8 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
-	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 func (e *evidence) announced() finding {
@@ -110,8 +110,8 @@ func (e *evidence) conflict() (finding, bool) {
 	return finding{}, false
 }
 
-func (e *evidence) foreignResponder(probe live.Probe, mac string) finding {
-	if i := slices.IndexFunc(probe.Servers, func(s live.ServerProbe) bool { return s.MAC == mac }); i >= 0 && e.target.VIP.Is4() {
+func (e *evidence) foreignResponder(probe telemetry.Probe, mac string) finding {
+	if i := slices.IndexFunc(probe.Servers, func(s telemetry.ServerProbe) bool { return s.MAC == mac }); i >= 0 && e.target.VIP.Is4() {
 		server := probe.Servers[i].Address.Addr()
 		return failure(CauseServerAnswersARP, "the real server %s (%s) answers ARP for the VIP, so clients can bypass the directors", server, mac).
 			fix(sectionTwoHosts, "Suppress ARP for addresses on lo, on "+server.String(), suppressARP)
@@ -126,8 +126,8 @@ func (e *evidence) seenByStandby() finding {
 		node := e.pool[i].Name
 		probe, probed := e.probes[directorOn(node)]
 		// A standby that reaches no server either is probably disconnected itself.
-		isolated := slices.ContainsFunc(probe.Servers, func(s live.ServerProbe) bool { return s.Absent }) &&
-			!slices.ContainsFunc(probe.Servers, func(s live.ServerProbe) bool { return s.MAC != "" })
+		isolated := slices.ContainsFunc(probe.Servers, func(s telemetry.ServerProbe) bool { return s.Absent }) &&
+			!slices.ContainsFunc(probe.Servers, func(s telemetry.ServerProbe) bool { return s.MAC != "" })
 		switch {
 		case node == e.active || !probed:
 		case len(probe.Responders) > 0:
@@ -160,10 +160,10 @@ func (e *evidence) firewall() finding {
 	reply, from := e.through()
 	probe, probed := e.probes[directorOn(e.active)]
 	// A connection also fails if the server that IPVS selects is broken.
-	serversWork := len(e.inService(live.RealServer)) > 0 && e.directServers().status != Failed && e.lastHop().status != Failed &&
-		e.returnPath().status != Failed || e.port.Proxied && probe.Through == live.Accepted
+	serversWork := len(e.inService(telemetry.RealServer)) > 0 && e.directServers().status != Failed && e.lastHop().status != Failed &&
+		e.returnPath().status != Failed || e.port.Proxied && probe.Through == telemetry.Accepted
 	switch ready := e.condition(v1alpha1.ConditionReady); {
-	case reply == live.Accepted:
+	case reply == telemetry.Accepted:
 		return found(OK, "a connection from %s passes through %s", from, e.active).with(details...)
 	case failed(reply) && serversWork && e.port.Announced:
 		return e.dropped(probe.Firewall, fmt.Sprintf("a connection from %s through %s fails, although the servers accept connections", from, e.active))
@@ -190,7 +190,7 @@ func (e *evidence) clientNotAllowed() finding {
 		fix(sectionToDirector, "Admit the client", `%s --type=json -p '[{"op":"add","path":"/spec/%s/-","value":"%s/%d"}]'`, object, field, e.client, e.client.BitLen())
 }
 
-func (e *evidence) dropped(chain *live.Chain, observed string) finding {
+func (e *evidence) dropped(chain *telemetry.Chain, observed string) finding {
 	f := failure(v1alpha1.ReasonDroppedBeforeIPVS, "%s", observed)
 	if chain == nil {
 		return f.fix(sectionToDirector, "Find the rule on "+e.active+" that drops packets for the VIP", "nft list ruleset")

@@ -10,18 +10,18 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // evidence is everything that is known about one port.
 type evidence struct {
 	state  *cluster.State
 	vs     *v1alpha1.VirtualServer
-	target live.Target
+	target telemetry.Target
 	client netip.Addr
 	// ports was read before the probes, and afterProbes, from agents only, after them.
 	ports, afterProbes cluster.Ports
-	probes             map[cluster.Reporter]live.Probe
+	probes             map[cluster.Reporter]telemetry.Probe
 	objects            objects
 
 	// The remaining fields are set by choosePort. active is the announcing director, or "".
@@ -29,7 +29,7 @@ type evidence struct {
 	usesBGP bool
 	policy  v1alpha1.BGPRange
 	active  string
-	port    live.Port
+	port    telemetry.Port
 	// isLive means that port is from a director and not from the status.
 	isLive bool
 }
@@ -99,20 +99,20 @@ func (e *evidence) kubectl(verb string) string {
 }
 
 // inService returns the servers of a kind that get new connections.
-func (e *evidence) inService(kind live.Kind) []live.Server {
-	return slices.DeleteFunc(slices.Clone(e.port.Servers), func(s live.Server) bool { return s.Kind != kind || s.Weight == 0 })
+func (e *evidence) inService(kind telemetry.Kind) []telemetry.Server {
+	return slices.DeleteFunc(slices.Clone(e.port.Servers), func(s telemetry.Server) bool { return s.Kind != kind || s.Weight == 0 })
 }
 
-func probeOf(probe live.Probe, server netip.AddrPort) live.ServerProbe {
-	if i := slices.IndexFunc(probe.Servers, func(s live.ServerProbe) bool { return s.Address == server }); i >= 0 {
+func probeOf(probe telemetry.Probe, server netip.AddrPort) telemetry.ServerProbe {
+	if i := slices.IndexFunc(probe.Servers, func(s telemetry.ServerProbe) bool { return s.Address == server }); i >= 0 {
 		return probe.Servers[i]
 	}
-	return live.ServerProbe{}
+	return telemetry.ServerProbe{}
 }
 
 // probed returns the active director's result for a server. A director cannot send packets to its
 // own node, so a standby's result replaces a missing one.
-func (e *evidence) probed(server netip.AddrPort) live.ServerProbe {
+func (e *evidence) probed(server netip.AddrPort) telemetry.ServerProbe {
 	result := probeOf(e.probes[directorOn(e.active)], server)
 	for i := range e.pool {
 		if other := probeOf(e.probes[directorOn(e.pool[i].Name)], server); result.MAC == "" && !result.Absent && other.MAC != "" {
@@ -124,13 +124,13 @@ func (e *evidence) probed(server netip.AddrPort) live.ServerProbe {
 }
 
 // through returns the best reply that a standby got through the active director, and that standby.
-func (e *evidence) through() (reply live.Reply, from string) {
+func (e *evidence) through() (reply telemetry.Reply, from string) {
 	if e.policy.Announce == v1alpha1.AnnounceBGP {
 		return "", "" // Only a host other than the director can have answered ARP or NDP.
 	}
 	for i := range e.pool {
 		node := e.pool[i].Name
-		if got := e.probes[directorOn(node)].Through; node != e.active && got != "" && reply != live.Accepted {
+		if got := e.probes[directorOn(node)].Through; node != e.active && got != "" && reply != telemetry.Accepted {
 			reply, from = got, node
 		}
 	}
@@ -138,4 +138,4 @@ func (e *evidence) through() (reply live.Reply, from string) {
 }
 
 // failed reports whether a SYN was sent and not accepted.
-func failed(reply live.Reply) bool { return reply != "" && reply != live.Accepted }
+func failed(reply telemetry.Reply) bool { return reply != "" && reply != telemetry.Accepted }

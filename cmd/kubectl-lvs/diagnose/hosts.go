@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // With NAT and TUN, a director cannot send a probe to one server the way that IPVS would. The evidence
@@ -20,25 +20,25 @@ func (e *evidence) translatesOrTunnels() bool {
 
 // remoteServers replaces directServers.
 func (e *evidence) remoteServers() finding {
-	servers, accepting := e.inService(live.RealServer), 0
+	servers, accepting := e.inService(telemetry.RealServer), 0
 	through, _ := e.through()
 	// Behind a tunnel, the application may listen only on the VIP.
-	decisive := through != live.Accepted || e.vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodNAT
+	decisive := through != telemetry.Accepted || e.vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodNAT
 	for i := range servers {
 		server := &servers[i]
 		switch reply, port := e.probed(server.Address).Direct, cmp.Or(server.Address.Port(), e.target.Port); {
-		case reply == live.Accepted:
+		case reply == telemetry.Accepted:
 			accepting++
-		case reply == live.Refused && decisive:
+		case reply == telemetry.Refused && decisive:
 			return e.drain(server, failure(CauseNotListening, "%s refuses connections to port %d", nameOf(server), port), "Start the application, and add a health check")
-		case reply == live.Silent && decisive:
+		case reply == telemetry.Silent && decisive:
 			return e.drain(server, failure(CauseServerUnreachable, "%s does not reply on port %d", nameOf(server), port), "Start the server, or open its firewall")
 		}
 	}
 	switch {
 	case !e.port.CanProbe():
 		return found(Skipped, "only a health check can test the servers of %s", e.port.Name())
-	case accepting < min(len(servers), live.MaxProbedServers):
+	case accepting < min(len(servers), telemetry.MaxProbedServers):
 		return found(Unknown, "%d of %d servers could not be tested", len(servers)-accepting, len(servers))
 	default:
 		return found(OK, "%d of %d servers accept a connection to their own address", accepting, len(servers))
@@ -58,7 +58,7 @@ func (e *evidence) remoteReplies() (finding, bool) {
 			return failure(cause, "%s", message).fix(sectionNAT, "Run this on each director's node", "%s", command), true
 		}
 	}
-	if i := slices.IndexFunc(e.port.Servers, func(s live.Server) bool {
+	if i := slices.IndexFunc(e.port.Servers, func(s telemetry.Server) bool {
 		routed := e.probed(s.Address).Routed
 		return routed.HalfOpen >= minHalfOpen && routed.Completed == 0
 	}); i >= 0 {
@@ -75,7 +75,7 @@ func (e *evidence) remoteReplies() (finding, bool) {
 // answers a standby's probe of a marked service itself.
 func (e *evidence) tunnelsUntested() bool {
 	reply, _ := e.through()
-	return e.vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodTUN && (reply != live.Accepted || e.port.Marked)
+	return e.vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodTUN && (reply != telemetry.Accepted || e.port.Marked)
 }
 
 func (e *evidence) noReply(observed string) finding {
@@ -91,7 +91,7 @@ func (e *evidence) noReply(observed string) finding {
 }
 
 // enableForwarding returns the command for the interface on which the replies of a port's servers arrive.
-func enableForwarding(pool []v1alpha1.Director, port *live.Port) string {
+func enableForwarding(pool []v1alpha1.Director, port *telemetry.Port) string {
 	if port.VIP.Is6() {
 		return "sysctl -w net/ipv6/conf/all/forwarding=1"
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
-	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // minHalfOpen is the number of half-open connections, without any completed one, that indicates
@@ -23,21 +23,21 @@ type hop struct {
 	// tunneled is true for a node behind a router. Only clients' handshakes test its tunnel.
 	tunneled bool
 	// pods are those that get new connections.
-	pods     []live.Server
+	pods     []telemetry.Server
 	tracking metav1.Condition
 	// fromDirector is the result of a connection to the VIP on this node.
-	fromDirector live.ServerProbe
-	fromAgent    live.Probe
+	fromDirector telemetry.ServerProbe
+	fromAgent    telemetry.Probe
 	// received and sent count the pods' packets during the probes. They are valid if counted is true.
 	received, sent uint64
 	counted        bool
 }
 
 func (e *evidence) hops() (hops []hop) {
-	for _, server := range e.inService(live.Node) {
+	for _, server := range e.inService(telemetry.Node) {
 		addr := server.Address.Addr()
 		h := hop{name: addr.String(), tunneled: server.Method == netstate.TUN.String(), fromDirector: e.probed(server.Address)}
-		h.pods = slices.DeleteFunc(e.inService(live.RealServer), func(pod live.Server) bool { return pod.Via != addr })
+		h.pods = slices.DeleteFunc(e.inService(telemetry.RealServer), func(pod telemetry.Server) bool { return pod.Via != addr })
 		if node := e.state.NodeOf(addr); node != nil {
 			h.name = node.Name
 			h.tracking = conditionOf(node.Status.Conditions, v1alpha1.ConditionConnectionsTracked)
@@ -54,7 +54,7 @@ func (e *evidence) hops() (hops []hop) {
 	return hops
 }
 
-func podPackets(port *live.Port) (received, sent uint64, counted bool) {
+func podPackets(port *telemetry.Port) (received, sent uint64, counted bool) {
 	if port == nil {
 		return 0, 0, false
 	}
@@ -69,7 +69,9 @@ func podPackets(port *live.Port) (received, sent uint64, counted bool) {
 }
 
 // repliesLost reports whether the pods replied to a probe, and the director received nothing.
-func (h *hop) repliesLost() bool { return h.fromDirector.VIP == live.Silent && h.counted && h.sent > 0 }
+func (h *hop) repliesLost() bool {
+	return h.fromDirector.VIP == telemetry.Silent && h.counted && h.sent > 0
+}
 
 // dropped reports whether the node translated a probe for its pods, and they did not reply.
 func (h *hop) dropped() bool {
@@ -79,7 +81,7 @@ func (h *hop) dropped() bool {
 func (e *evidence) lastHop() finding {
 	hops := e.hops()
 	switch {
-	case !e.isLive && slices.ContainsFunc(e.port.Servers, func(s live.Server) bool { return s.Pod != "" }):
+	case !e.isLive && slices.ContainsFunc(e.port.Servers, func(s telemetry.Server) bool { return s.Pod != "" }):
 		return found(Unknown, "not tested")
 	case len(hops) == 0:
 		return found(Skipped, "no pod is reached through its node")
@@ -111,7 +113,7 @@ func (e *evidence) lastHop() finding {
 	}
 }
 
-func (e *evidence) notListening(h *hop, server *live.Server) finding {
+func (e *evidence) notListening(h *hop, server *telemetry.Server) finding {
 	port := server.Address.Port()
 	if cluster.SelectedNode(server) != "" {
 		f := failure(CauseNotListening, "%s accepts no connection to port %d", nameOf(server), port)
@@ -129,7 +131,7 @@ func (e *evidence) brokenHop(h *hop) (finding, bool) {
 			pod.Address = netip.AddrPortFrom(pod.Address.Addr(), cmp.Or(pod.Address.Port(), e.target.Port))
 		}
 		// A network policy may admit clients and drop the node's own connections.
-		if reply := probeOf(h.fromAgent, pod.Address).Direct; reply == live.Refused || reply == live.Silent && h.fromDirector.VIP != live.Accepted {
+		if reply := probeOf(h.fromAgent, pod.Address).Direct; reply == telemetry.Refused || reply == telemetry.Silent && h.fromDirector.VIP != telemetry.Accepted {
 			return e.notListening(h, pod), true
 		}
 	}
@@ -138,12 +140,12 @@ func (e *evidence) brokenHop(h *hop) (finding, bool) {
 		setting = "net.ipv6.conf.all.forwarding"
 	}
 	routes := !selectsNodes(e.vs) &&
-		slices.ContainsFunc(h.pods, func(pod live.Server) bool { return e.state.NodeOf(pod.Address.Addr()) == nil })
+		slices.ContainsFunc(h.pods, func(pod telemetry.Server) bool { return e.state.NodeOf(pod.Address.Addr()) == nil })
 	switch {
 	case h.fromDirector.Absent:
 		return failure(CauseServerUnreachable, "node %s gets connections, but does not answer ARP or NDP", h.name).
 			fix(sectionServer, "Repair the node. Until then, drain it", "kubectl lvs drain node/%s", h.name), true
-	case h.fromDirector.VIP != live.Accepted && h.fromAgent.ForwardingDisabled && routes:
+	case h.fromDirector.VIP != telemetry.Accepted && h.fromAgent.ForwardingDisabled && routes:
 		return failure(CauseForwardingDisabled, "%s is 0 on %s", setting, h.name).fix(sectionNode, "Enable forwarding on "+h.name, "sysctl -w %s=1", setting), true
 	case !failed(h.fromDirector.VIP), h.repliesLost():
 		return finding{}, false
@@ -181,7 +183,7 @@ func (e *evidence) returnPath() finding {
 				fix(sectionReplies, "Give "+nameOf(server)+" a route to the clients through a router that accepts the VIP as a source", "ip route add CLIENTS via GATEWAY")
 		}
 		completed += probe.Routed.Completed
-		if probe.VIP == live.Accepted {
+		if probe.VIP == telemetry.Accepted {
 			replies++
 		}
 	}
@@ -214,7 +216,7 @@ func (e *evidence) lostOnNode() (finding, bool) {
 		if routed := h.fromDirector.Routed; h.tunneled && routed.HalfOpen >= minHalfOpen && routed.Completed == 0 {
 			return brokenTunnel(h.name, routed.HalfOpen), true
 		}
-		working[h.name] = h.fromDirector.VIP == live.Accepted
+		working[h.name] = h.fromDirector.VIP == telemetry.Accepted
 	}
 	for i := range e.state.RealServerNodes {
 		node := &e.state.RealServerNodes[i]

@@ -14,7 +14,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // objects holds the API objects that make a probe's result differ from a client's.
@@ -87,8 +87,8 @@ func ingressPolicies(policies []networkingv1.NetworkPolicy, pods []corev1.Pod) m
 
 // enableCommand returns the command that undoes the annotation which drains or disables the first
 // real server, or "" if the user can read no such annotation.
-func enableCommand(ctx context.Context, api client.Reader, vs *v1alpha1.VirtualServer, servers []live.Server) string {
-	i := slices.IndexFunc(servers, func(s live.Server) bool { return s.Kind == live.RealServer })
+func enableCommand(ctx context.Context, api client.Reader, vs *v1alpha1.VirtualServer, servers []telemetry.Server) string {
+	i := slices.IndexFunc(servers, func(s telemetry.Server) bool { return s.Kind == telemetry.RealServer })
 	if i < 0 {
 		return ""
 	}

@@ -12,12 +12,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 func (w *world) wantProblem(t *testing.T, cause, advice string) {
 	t.Helper()
-	report, err := Run(t.Context(), w, &w.state, Query{Target: live.Target{VIP: netip.MustParseAddr("192.0.2.1")}})
+	report, err := Run(t.Context(), w, &w.state, Query{Target: telemetry.Target{VIP: netip.MustParseAddr("192.0.2.1")}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func TestRefusedBalancingIsShownButIsNoFailure(t *testing.T) {
 		w.Reader = fake.NewClientBuilder().WithObjects(service).Build()
 		w.vs.Spec.ServiceName = service.Name
 		w.vs.Labels = map[string]string{v1alpha1.LabelService: service.Name}
-		report, err := Run(t.Context(), w, &w.state, Query{Target: live.Target{VIP: netip.MustParseAddr("192.0.2.1")}})
+		report, err := Run(t.Context(), w, &w.state, Query{Target: telemetry.Target{VIP: netip.MustParseAddr("192.0.2.1")}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -70,7 +70,7 @@ func TestDeclaredSchedulerIsChangedInTheService(t *testing.T) {
 
 func TestNotPreparedHasTheAgentsRemedy(t *testing.T) {
 	w := newWorld()
-	w.ports["a"].Servers[0] = live.Server{Kind: live.RealServer, Reason: "NotPrepared: node a"}
+	w.ports["a"].Servers[0] = telemetry.Server{Kind: telemetry.RealServer, Reason: "NotPrepared: node a"}
 	w.wantProblem(t, "NotPrepared", "an agent runs")
 	w.state.RealServerNodes = []v1alpha1.RealServerNode{{Status: v1alpha1.RealServerNodeStatus{HandOnProblem: "set bpf.hostLegacyRouting=true"}}}
 	w.wantProblem(t, "NotPrepared", "bpf.hostLegacyRouting")

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // newRoutedWorld gives each director of newWorld its own peer.
@@ -50,7 +50,7 @@ func notProgrammed(reason string) func(*world) {
 
 func serverDown(director, cause string) func(*world) {
 	return func(w *world) {
-		w.ports[director].Servers[0] = live.Server{Kind: live.RealServer, State: "Down", Cause: cause}
+		w.ports[director].Servers[0] = telemetry.Server{Kind: telemetry.RealServer, State: "Down", Cause: cause}
 	}
 }
 
@@ -64,12 +64,12 @@ func proxyWithoutEndpoints(w *world) {
 	}
 }
 
-func tunnelToNode(handshakes live.Handshakes) func(*world) {
+func tunnelToNode(handshakes telemetry.Handshakes) func(*world) {
 	return func(w *world) {
-		node := live.Server{Kind: live.Node, Address: netip.MustParseAddrPort("10.0.0.7:80"), Method: "TUN", Weight: 1}
+		node := telemetry.Server{Kind: telemetry.Node, Address: netip.MustParseAddrPort("10.0.0.7:80"), Method: "TUN", Weight: 1}
 		w.Reader = drainedObject{}
 		w.ports["a"].Servers = append(w.ports["a"].Servers, node)
-		w.probes["a"].Servers = append(w.probes["a"].Servers, live.ServerProbe{Address: node.Address, Routed: handshakes})
+		w.probes["a"].Servers = append(w.probes["a"].Servers, telemetry.ServerProbe{Address: node.Address, Routed: handshakes})
 	}
 }
 
@@ -89,7 +89,7 @@ func TestPolicyAndRacks(t *testing.T) {
 		"aggregate":             {policy{Aggregate: &v1alpha1.BGPAggregate{IPv4PrefixLength: 28, Peers: onlyB}}, nil, "ok", "b receives the host route and the aggregate 192.0.2.0/28"},
 		"withdrawn":             {policy{}, changes{serverDown("a", ""), serverDown("b", "")}, "AllRealServersDown", "is withdrawn"},
 		"no endpoint to proxy":  {policy{}, changes{proxyWithoutEndpoints}, "NoReadyEndpoints", "is withdrawn"},
-		"broken tunnel":         {policy{}, changes{tunnelToNode(live.Handshakes{HalfOpen: 3})}, "TunnelBroken", "drain node/10.0.0.7"},
+		"broken tunnel":         {policy{}, changes{tunnelToNode(telemetry.Handshakes{HalfOpen: 3})}, "TunnelBroken", "drain node/10.0.0.7"},
 		"damped":                {policy{}, changes{asTenant, notProgrammed("RouteDamped")}, "RouteDamped", "Wait"},
 		"hidden policy":         {policy{}, changes{hiddenPool, noARP}, "unknown", "may announce"},
 		"no ARP in one rack":    {policy{}, changes{noARP}, "NotResolved", ""},
@@ -105,7 +105,7 @@ func TestPolicyAndRacks(t *testing.T) {
 		for _, change := range tc.changes {
 			change(w)
 		}
-		report, err := Run(t.Context(), w, &w.state, Query{Target: live.Target{VIP: netip.MustParseAddr("192.0.2.1")}})
+		report, err := Run(t.Context(), w, &w.state, Query{Target: telemetry.Target{VIP: netip.MustParseAddr("192.0.2.1")}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,14 +9,14 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // Query selects ports. Zero fields match everything.
 type Query struct {
 	// Namespace applies to VirtualServer and Service.
 	Namespace, VirtualServer, Service string
-	Target                            live.Target
+	Target                            telemetry.Target
 	// Client is compared with sourceRanges.
 	Client netip.Addr
 }
@@ -36,7 +36,7 @@ func ParseQuery(text, namespace string) (Query, error) {
 	case addrErr == nil && !hasRest:
 		q.Target.VIP = addr.Unmap().WithZone("")
 	case addrPortErr == nil && addrPort.Port() != 0 && slices.Contains([]string{"", "TCP", "UDP", "SCTP"}, protocol):
-		q.Target = live.Target{VIP: addrPort.Addr().Unmap().WithZone(""), Port: addrPort.Port(), Protocol: protocol}
+		q.Target = telemetry.Target{VIP: addrPort.Addr().Unmap().WithZone(""), Port: addrPort.Port(), Protocol: protocol}
 	default:
 		return q, fmt.Errorf("%.80q is not ADDRESS, ADDRESS:PORT, [IPV6]:PORT, vs/NAME or svc/NAME", text)
 	}
@@ -70,10 +70,10 @@ func (q Query) Selects(vs *v1alpha1.VirtualServer) bool {
 }
 
 // Covers reports whether a port of a selected VirtualServer matches.
-func (q Query) Covers(p *live.Port) bool {
-	contains := func(r live.PortRange) bool {
+func (q Query) Covers(p *telemetry.Port) bool {
+	contains := func(r telemetry.PortRange) bool {
 		return (q.Target.Port == 0 || r.First <= q.Target.Port && q.Target.Port <= r.Last) && (q.Target.Protocol == "" || q.Target.Protocol == r.Protocol)
 	}
 	return (!q.Target.VIP.IsValid() || q.Target.VIP == p.VIP) &&
-		(contains(live.PortRange{Protocol: p.Protocol, First: p.Port, Last: p.Port}) || slices.ContainsFunc(p.Ranges, contains))
+		(contains(telemetry.PortRange{Protocol: p.Protocol, First: p.Port, Last: p.Port}) || slices.ContainsFunc(p.Ranges, contains))
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // inOtherRack compares a director's network with the active director's, because few users may read the Nodes' labels.
@@ -39,7 +39,7 @@ func notAdjacent(e *evidence, f finding) finding {
 	for i := range e.pool {
 		d := &e.pool[i]
 		port := e.ports.Find(directorOn(d.Name), e.target)
-		if port != nil && e.inOtherRack(d) && slices.ContainsFunc(port.Servers, func(s live.Server) bool { return s.Weight > 0 }) {
+		if port != nil && e.inOtherRack(d) && slices.ContainsFunc(port.Servers, func(s telemetry.Server) bool { return s.Weight > 0 }) {
 			return preferRack(e.vs, f.with(d.Name+" in another rack reaches the servers, and can forward the VIP; with DR, it is not spread"))
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // remedies has the command for each case of TestRun that finds a problem.
@@ -47,8 +47,8 @@ func (d drainedObject) Get(_ context.Context, key client.ObjectKey, into client.
 	return nil
 }
 
-func drain(object string) func(*world, *live.Server) {
-	return func(w *world, server *live.Server) {
+func drain(object string) func(*world, *telemetry.Server) {
+	return func(w *world, server *telemetry.Server) {
 		w.Reader = drainedObject{name: object}
 		server.Pod = "web-1"
 		server.State = string(v1alpha1.ObservedDraining)
@@ -59,38 +59,38 @@ func drain(object string) func(*world, *live.Server) {
 func TestRemediesDoNotDependOnMessages(t *testing.T) {
 	const reworded = "an annotation: on node x; reworded: entirely"
 	for name, tc := range map[string]struct {
-		change         func(*world, *live.Server)
+		change         func(*world, *telemetry.Server)
 		cause, command string
 	}{
 		"drained by the spec": {drain(""), CauseAllDrained, "kubectl -n shop edit virtualserver web"},
 		"drained pod":         {drain("web-1"), CauseAllDrained, "kubectl lvs enable -n shop pod/web-1"},
 		"drained node":        {drain("worker"), CauseAllDrained, "kubectl lvs enable -n shop node/worker"},
-		"drained address": {func(w *world, server *live.Server) {
+		"drained address": {func(w *world, server *telemetry.Server) {
 			drain("")(w, server)
 			w.vs.Annotations = map[string]string{v1alpha1.AnnotationDrainedServers: "192.0.2.90, 192.0.2.9"}
 		}, CauseAllDrained, "kubectl lvs enable -n shop --virtualserver web 192.0.2.9"},
-		"dropped replies": {func(w *world, server *live.Server) {
+		"dropped replies": {func(w *world, server *telemetry.Server) {
 			w.vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodNAT
 			server.Cause = v1alpha1.ReasonRepliesDropped
 			server.Command = "ufw route allow"
 		}, "RepliesDropped", "ufw route allow"},
-		"dropped replies in 0.3.0": {func(w *world, server *live.Server) {
+		"dropped replies in 0.3.0": {func(w *world, server *telemetry.Server) {
 			w.vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodNAT
 			server.Reason = "RepliesDropped: chain x on node a drops replies; allow them: ufw route allow"
 		}, "RepliesDropped", "ufw route allow"},
-		"firewall": {func(w *world, _ *live.Server) {
-			w.probes["b"].Through = live.Silent
-			w.probes["a"].Firewall = &live.Chain{Advice: reworded, Command: "ufw allow"}
+		"firewall": {func(w *world, _ *telemetry.Server) {
+			w.probes["b"].Through = telemetry.Silent
+			w.probes["a"].Firewall = &telemetry.Chain{Advice: reworded, Command: "ufw allow"}
 		}, "DroppedBeforeIPVS", "ufw allow"},
-		"firewall in 0.3.0": {func(w *world, _ *live.Server) {
-			w.probes["b"].Through = live.Silent
-			w.probes["a"].Firewall = &live.Chain{Advice: "allow traffic to the VIPs on interface eth0: ufw allow"}
+		"firewall in 0.3.0": {func(w *world, _ *telemetry.Server) {
+			w.probes["b"].Through = telemetry.Silent
+			w.probes["a"].Firewall = &telemetry.Chain{Advice: "allow traffic to the VIPs on interface eth0: ufw allow"}
 		}, "DroppedBeforeIPVS", "ufw allow"},
-		"forwarding": {func(w *world, _ *live.Server) {
+		"forwarding": {func(w *world, _ *telemetry.Server) {
 			w.vs.Status.Conditions[1] = metav1.Condition{Type: "Programmed", Status: "False", Reason: "ForwardingDisabled", Message: reworded}
 			w.state.Directors[0].Status.SecondaryInterfaces = []v1alpha1.SecondaryInterface{{Name: "eth2", Addresses: []string{"192.0.2.2/24"}}}
 		}, "ForwardingDisabled", "sysctl -w net/ipv4/conf/eth2/forwarding=1"},
-		"conflict": {func(w *world, _ *live.Server) {
+		"conflict": {func(w *world, _ *telemetry.Server) {
 			clear(w.ports)
 			status := &w.state.Directors[0].Status
 			status.Conditions[0] = metav1.Condition{Type: "AddressConflict", Reason: "AddressClaimed", Message: reworded}
@@ -102,7 +102,7 @@ func TestRemediesDoNotDependOnMessages(t *testing.T) {
 			server := &w.ports["a"].Servers[0]
 			server.Reason = reworded
 			tc.change(w, server)
-			report, err := Run(t.Context(), w, &w.state, Query{Target: live.Target{VIP: netip.MustParseAddr("192.0.2.1")}})
+			report, err := Run(t.Context(), w, &w.state, Query{Target: telemetry.Target{VIP: netip.MustParseAddr("192.0.2.1")}})
 			if err != nil {
 				t.Fatal(err)
 			}

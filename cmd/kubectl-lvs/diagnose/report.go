@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // Troubleshooting is the page that Problem.Link points into.
@@ -147,7 +147,7 @@ func (p *Path) add(name string, f finding) {
 	p.Status, p.Problem = worse(p.Status, f.status), f.problem
 }
 
-func nameOf(server *live.Server) string {
+func nameOf(server *telemetry.Server) string {
 	if node := cluster.SelectedNode(server); node != "" {
 		return fmt.Sprintf("node %s (%s)", node, server.Address.Addr())
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 const suppressARP = "sysctl -w net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2"
@@ -26,18 +26,18 @@ func (e *evidence) servers() finding {
 	if e.port.Proxied {
 		return e.proxied()
 	}
-	all := slices.DeleteFunc(slices.Clone(e.port.Servers), func(s live.Server) bool { return s.Kind != live.RealServer })
+	all := slices.DeleteFunc(slices.Clone(e.port.Servers), func(s telemetry.Server) bool { return s.Kind != telemetry.RealServer })
 	details := describeServers(all)
 	ready := e.condition(v1alpha1.ConditionReady)
-	up := len(e.inService(live.RealServer))
-	switch sorry := e.inService(live.SorryServer); {
+	up := len(e.inService(telemetry.RealServer))
+	switch sorry := e.inService(telemetry.SorryServer); {
 	case len(sorry) > 0, !e.isLive && ready.Reason == v1alpha1.ReasonQuorumLost && up == 0:
 		return failure(v1alpha1.ReasonQuorumLost, "too few real servers are up, so only the sorry server gets connections").with(details...).
 			fix(sectionNotReady, "Restore the servers, or lower the quorum", `%s --type=merge -p '{"spec":{"quorum":{"minimumWeight":1}}}'`, e.kubectl("patch"))
 	case up > 0 && e.port.QuorumLost:
 		return found(OK, "%d of %d real servers get connections, which is below the quorum", up, len(all)).with(details...)
 	case up == 1 && e.vs.Spec.Floating != nil:
-		return floating(e.vs, e.inService(live.RealServer)[0], all).with(details...)
+		return floating(e.vs, e.inService(telemetry.RealServer)[0], all).with(details...)
 	case up > 0:
 		return found(OK, "%d of %d real servers get connections", up, len(all)).with(details...)
 	case !e.isLive && ready.Status == metav1.ConditionTrue:
@@ -50,7 +50,7 @@ func (e *evidence) servers() finding {
 }
 
 // floating names the chosen server, because "1 of 2" would suggest a fault.
-func floating(vs *v1alpha1.VirtualServer, chosen live.Server, all []live.Server) finding {
+func floating(vs *v1alpha1.VirtualServer, chosen telemetry.Server, all []telemetry.Server) finding {
 	var spares []string
 	for i := range all {
 		if cluster.IsSpare(vs, &all[i]) {
@@ -61,7 +61,7 @@ func floating(vs *v1alpha1.VirtualServer, chosen live.Server, all []live.Server)
 }
 
 // describeServers lists the servers that are not up, with the result of each check.
-func describeServers(servers []live.Server) (details []string) {
+func describeServers(servers []telemetry.Server) (details []string) {
 	for i := range servers {
 		server := &servers[i]
 		if server.State == string(v1alpha1.ObservedUp) {
@@ -83,7 +83,7 @@ func describeServers(servers []live.Server) (details []string) {
 }
 
 // noServer explains why none of the real servers gets connections.
-func (e *evidence) noServer(all []live.Server) finding {
+func (e *evidence) noServer(all []telemetry.Server) finding {
 	if len(all) == 0 {
 		f := failure(v1alpha1.ReasonNoRealServers, "the VirtualServer has no real servers of the VIP's address family")
 		if selectsNodes(e.vs) {
@@ -100,7 +100,7 @@ func (e *evidence) noServer(all []live.Server) finding {
 		}
 	}
 	first := func(state v1alpha1.ObservedState) int {
-		return slices.IndexFunc(all, func(s live.Server) bool { return s.State == string(state) })
+		return slices.IndexFunc(all, func(s telemetry.Server) bool { return s.State == string(state) })
 	}
 	if i := first(v1alpha1.ObservedDown); i >= 0 {
 		f := failure(v1alpha1.ReasonAllRealServersDown, "no real server is up")
@@ -123,7 +123,7 @@ func (e *evidence) proxied() finding {
 		// A probe proves nothing, because proxies exempt connections from nodes from the traffic policy.
 		return failure(e.objects.addressReady.Reason, "%s", e.objects.addressReady.Message).fix(sectionNotReady, "Change the traffic policy",
 			`kubectl -n %s patch service %s -p '{"spec":{"externalTrafficPolicy":"Cluster"}}'`, e.vs.Namespace, e.vs.Spec.ServiceName)
-	case fromStandby == live.Accepted, local == live.Accepted:
+	case fromStandby == telemetry.Accepted, local == telemetry.Accepted:
 		return found(OK, "kube-proxy on %s accepts connections", e.active)
 	case failed(local), e.port.NoEndpoints:
 		return failure(v1alpha1.ReasonNoReadyEndpoints, "kube-proxy handles this port, and does not accept a connection on %s", e.active).
@@ -138,7 +138,7 @@ func (e *evidence) directServers() finding {
 	if e.translatesOrTunnels() {
 		return e.remoteServers()
 	}
-	servers := slices.DeleteFunc(e.inService(live.RealServer), func(s live.Server) bool { return s.Via.IsValid() })
+	servers := slices.DeleteFunc(e.inService(telemetry.RealServer), func(s telemetry.Server) bool { return s.Via.IsValid() })
 	if len(servers) == 0 {
 		return found(Skipped, "no server uses direct routing")
 	}
@@ -149,16 +149,16 @@ func (e *evidence) directServers() finding {
 		switch f, broken := e.brokenServer(&servers[i], probe); {
 		case broken:
 			problems = append(problems, f)
-		case probe.VIP == live.Accepted:
+		case probe.VIP == telemetry.Accepted:
 			accepting++
-		case probe.Direct == live.Accepted, probe.OtherPort == live.Refused, e.isLive && !e.port.CanProbe() && servers[i].Pod != "":
+		case probe.Direct == telemetry.Accepted, probe.OtherPort == telemetry.Refused, e.isLive && !e.port.CanProbe() && servers[i].Pod != "":
 			plausible++
 		}
 	}
 	switch {
 	case len(problems) > 0:
 		return firstOf(problems)
-	case accepting+plausible < min(len(servers), live.MaxProbedServers):
+	case accepting+plausible < min(len(servers), telemetry.MaxProbedServers):
 		return found(Unknown, "%d of %d servers could not be tested", len(servers)-accepting-plausible, len(servers))
 	case !e.port.CanProbe():
 		return found(OK, "%d of %d servers have the VIP; only a health check can test their %s port", plausible, len(servers), e.target.Protocol)
@@ -176,24 +176,24 @@ func firstOf(problems []finding) finding {
 	return problems[0].with(others...)
 }
 
-func (e *evidence) brokenServer(server *live.Server, p live.ServerProbe) (finding, bool) {
+func (e *evidence) brokenServer(server *telemetry.Server, p telemetry.ServerProbe) (finding, bool) {
 	name := nameOf(server)
 	drain := func(f finding, remedy string) (finding, bool) { return e.drain(server, f, remedy), true }
-	switch hasVIP := p.OtherPort == live.Refused || p.OtherPort == live.Accepted; {
+	switch hasVIP := p.OtherPort == telemetry.Refused || p.OtherPort == telemetry.Accepted; {
 	case p.Absent:
 		return drain(failure(CauseServerUnreachable, "%s gets connections, but does not answer ARP or NDP", name), "Start the server, and add a health check")
-	case p.VIP == live.Accepted:
+	case p.VIP == telemetry.Accepted:
 		return finding{}, false
-	case p.VIP == live.RoutedBack, p.OtherPort == live.RoutedBack:
+	case p.VIP == telemetry.RoutedBack, p.OtherPort == telemetry.RoutedBack:
 		return e.vipMissing(server, failure(CauseVIPMissing, "%s routes packets for the VIP back, so it lacks the VIP on lo", name)), true
-	case p.VIP == live.Refused && p.Direct == live.Accepted:
+	case p.VIP == telemetry.Refused && p.Direct == telemetry.Accepted:
 		return drain(failure(CauseNotListeningOnVIP, "%s accepts connections to its own address, but refuses them for the VIP", name),
 			"Make the application listen on all addresses")
-	case p.VIP == live.Refused, p.VIP == "" && p.Direct == live.Refused:
+	case p.VIP == telemetry.Refused, p.VIP == "" && p.Direct == telemetry.Refused:
 		return drain(failure(CauseNotListening, "%s refuses connections to port %d", name, e.target.Port), "Start the application, and add a health check")
-	case p.VIP == live.Silent && (hasVIP || p.Direct == live.Silent):
+	case p.VIP == telemetry.Silent && (hasVIP || p.Direct == telemetry.Silent):
 		return drain(failure(CauseDroppedOnServer, "%s is up, but does not reply on port %d", name, e.target.Port), "Open the port in the server's firewall")
-	case p.VIP == live.Silent:
+	case p.VIP == telemetry.Silent:
 		return e.vipMissing(server, failure(CauseVIPMissing, "%s replies for its own address, but not for the VIP", name).
 			with("it lacks the VIP on lo, or an anti-spoofing filter drops its replies")), true
 	default:
@@ -202,11 +202,11 @@ func (e *evidence) brokenServer(server *live.Server, p live.ServerProbe) (findin
 }
 
 // drain completes a failure that only the server's administrator can repair.
-func (e *evidence) drain(server *live.Server, f finding, remedy string) finding {
+func (e *evidence) drain(server *telemetry.Server, f finding, remedy string) finding {
 	return f.fix(sectionServer, remedy+". Until then, drain it", "kubectl lvs drain -n %s --virtualserver %s %s", e.vs.Namespace, e.vs.Name, server.Address.Addr())
 }
 
-func (e *evidence) vipMissing(server *live.Server, f finding) finding {
+func (e *evidence) vipMissing(server *telemetry.Server, f finding) finding {
 	if server.Pod != "" {
 		return f.fix(sectionServer, "Check the agent on the pod's node, which adds the VIP", "kubectl describe realservernodes")
 	}

@@ -9,15 +9,15 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 func TestRemediesForSelectedNodes(t *testing.T) {
-	node := func(state, cause string) []live.Server {
-		return []live.Server{{Kind: live.RealServer, Address: netip.MustParseAddrPort("192.0.2.9:80"), Pod: "node/c", State: state, Cause: cause}}
+	node := func(state, cause string) []telemetry.Server {
+		return []telemetry.Server{{Kind: telemetry.RealServer, Address: netip.MustParseAddrPort("192.0.2.9:80"), Pod: "node/c", State: state, Cause: cause}}
 	}
 	for cause, tc := range map[string]struct {
-		servers []live.Server
+		servers []telemetry.Server
 		advice  string
 	}{
 		"NoRealServers":        {nil, "nodeSelector"},
@@ -38,11 +38,11 @@ func TestLastHopOfASelectedNodeNamesNoPod(t *testing.T) {
 	w.vs.Spec.NodeSelector = &metav1.LabelSelector{}
 	e := evidence{state: &w.state, vs: w.vs}
 	address := netip.MustParseAddrPort("192.0.2.9:80")
-	for cause, reply := range map[string]live.Reply{CauseNotListening: live.Refused, CauseDroppedOnNode: live.Accepted} {
+	for cause, reply := range map[string]telemetry.Reply{CauseNotListening: telemetry.Refused, CauseDroppedOnNode: telemetry.Accepted} {
 		h := hop{name: "c", counted: true, received: 1}
-		h.pods = []live.Server{{Address: address, Pod: "node/c"}}
-		h.fromDirector.VIP = live.Silent
-		h.fromAgent = live.Probe{ForwardingDisabled: true, Servers: []live.ServerProbe{{Address: address, Direct: reply}}}
+		h.pods = []telemetry.Server{{Address: address, Pod: "node/c"}}
+		h.fromDirector.VIP = telemetry.Silent
+		h.fromAgent = telemetry.Probe{ForwardingDisabled: true, Servers: []telemetry.ServerProbe{{Address: address, Direct: reply}}}
 		f, broken := e.brokenHop(&h)
 		if !broken || f.problem.Cause != cause || strings.Contains(f.observed[0]+f.problem.Remedy+f.problem.Command, "pod") {
 			t.Errorf("got %q and %+v, want %s without a pod", f.observed, f.problem, cause)
@@ -54,7 +54,7 @@ func TestFloatingAddressNamesItsServerAndSpares(t *testing.T) {
 	w := newWorld()
 	w.vs.Spec.Floating = &v1alpha1.Floating{}
 	e := evidence{vs: w.vs, port: *w.ports["a"], isLive: true}
-	e.port.Servers = append(e.port.Servers, live.Server{Kind: live.RealServer, Address: netip.MustParseAddrPort("192.0.2.8:80"), State: "Up"})
+	e.port.Servers = append(e.port.Servers, telemetry.Server{Kind: telemetry.RealServer, Address: netip.MustParseAddrPort("192.0.2.8:80"), State: "Up"})
 	want := []string{"192.0.2.9 gets all new connections", "192.0.2.8 is a spare, and was not tested"}
 	if diff := cmp.Diff(want, e.servers().observed); diff != "" {
 		t.Errorf("observed (-want +got):\n%s", diff)

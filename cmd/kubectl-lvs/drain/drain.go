@@ -13,7 +13,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // Subject selects real servers by exactly one of Address, Pod and Node.
@@ -54,7 +54,7 @@ func (s *Subject) matches(port *overview.Port, server *overview.Server) bool {
 	if node := cluster.SelectedNode(&server.Server); node != "" {
 		return byAddress || node == s.Node
 	}
-	return server.Kind == live.RealServer && (byAddress || s.pods[types.NamespacedName{Namespace: port.Namespace, Name: server.Pod}])
+	return server.Kind == telemetry.RealServer && (byAddress || s.pods[types.NamespacedName{Namespace: port.Namespace, Name: server.Pod}])
 }
 
 // usable includes a spare, because it can get new connections at any time.
@@ -67,7 +67,7 @@ func (s *Subject) LastServerOf(o *overview.Overview) (ports []string) {
 	for i := range o.Ports {
 		port, inService := &o.Ports[i], map[bool]int{}
 		for _, server := range port.Servers {
-			if server.Kind == live.RealServer && usable(&server) {
+			if server.Kind == telemetry.RealServer && usable(&server) {
 				inService[s.matches(port, &server)]++
 			}
 		}

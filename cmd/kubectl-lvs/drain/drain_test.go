@@ -11,7 +11,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 func TestSetKeepsOtherEntries(t *testing.T) {
@@ -49,16 +49,16 @@ func TestSetKeepsOtherEntries(t *testing.T) {
 func TestDrainIsNotDoneWithoutACount(t *testing.T) {
 	subject, _ := ParseSubject("pod/web-0", "", "")
 	for name, tc := range map[string]struct {
-		server     live.Server
+		server     telemetry.Server
 		live, want bool
 	}{
-		"idle":                          {live.Server{Traffic: &live.Traffic{Inactive: 9}}, true, true},
-		"still in service":              {live.Server{Weight: 1, Traffic: &live.Traffic{}}, true, false},
-		"a connection is left":          {live.Server{Traffic: &live.Traffic{Active: 1}}, true, false},
-		"the director does not respond": {live.Server{}, false, false},
-		"the agent does not respond":    {live.Server{Via: netip.MustParseAddr("192.0.2.31")}, true, false},
+		"idle":                          {telemetry.Server{Traffic: &telemetry.Traffic{Inactive: 9}}, true, true},
+		"still in service":              {telemetry.Server{Weight: 1, Traffic: &telemetry.Traffic{}}, true, false},
+		"a connection is left":          {telemetry.Server{Traffic: &telemetry.Traffic{Active: 1}}, true, false},
+		"the director does not respond": {telemetry.Server{}, false, false},
+		"the agent does not respond":    {telemetry.Server{Via: netip.MustParseAddr("192.0.2.31")}, true, false},
 	} {
-		tc.server.Kind, tc.server.Pod = live.RealServer, "web-0"
+		tc.server.Kind, tc.server.Pod = telemetry.RealServer, "web-0"
 		o := &overview.Overview{Ports: []overview.Port{{Live: tc.live, Servers: []overview.Server{{Server: tc.server}}}}}
 		if text, done := subject.Progress(o, true); done != tc.want {
 			t.Errorf("%s: done = %t (%s), want %t", name, done, text, tc.want)

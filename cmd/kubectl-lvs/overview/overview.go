@@ -13,7 +13,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // Overview is the state of the load balancer at one time.
@@ -54,9 +54,9 @@ type Director struct {
 	Ports []Port `json:"ports,omitempty"`
 }
 
-// Port is a live.Port with names and readiness from the API objects.
+// Port is a telemetry.Port with names and readiness from the API objects.
 type Port struct {
-	live.Port
+	telemetry.Port
 	// Director announces the VIP.
 	Director string `json:"director,omitempty"`
 	// Live is false if the port was derived from the VirtualServer's status.
@@ -68,9 +68,9 @@ type Port struct {
 	Servers []Server `json:"servers,omitempty"`
 }
 
-// Server is a live.Server with the name of its node. The traffic of a pod behind a node is from the agent.
+// Server is a telemetry.Server with the name of its node. The traffic of a pod behind a node is from the agent.
 type Server struct {
-	live.Server
+	telemetry.Server
 	Node string `json:"node,omitempty"`
 	// Spare means that the server is healthy, but a floating address has chosen another.
 	Spare bool `json:"spare,omitempty"`
@@ -132,7 +132,7 @@ type builder struct {
 }
 
 // addPort adds a port to the table of each director that has it, and returns the combined view.
-func (b *builder) addPort(directors []Director, vs *v1alpha1.VirtualServer, target *live.Port) Port {
+func (b *builder) addPort(directors []Director, vs *v1alpha1.VirtualServer, target *telemetry.Port) Port {
 	fromStatus, active := cluster.FromStatus(vs, target)
 	shown, rates := b.convert(vs, &fromStatus), rateSums{}
 	shown.Director = active
@@ -158,7 +158,7 @@ func (b *builder) addPort(directors []Director, vs *v1alpha1.VirtualServer, targ
 	return rates.applyTo(shown)
 }
 
-func (b *builder) convert(vs *v1alpha1.VirtualServer, from *live.Port) Port {
+func (b *builder) convert(vs *v1alpha1.VirtualServer, from *telemetry.Port) Port {
 	port := Port{Port: *from, Withdrawn: b.withdrawn[from.VIP]}
 	port.Port.Servers = nil
 	for _, kind := range []string{v1alpha1.ConditionAccepted, v1alpha1.ConditionProgrammed, v1alpha1.ConditionReady} {
@@ -170,7 +170,7 @@ func (b *builder) convert(vs *v1alpha1.VirtualServer, from *live.Port) Port {
 	}
 	for _, s := range from.Servers {
 		// A selected node is also its own last hop, which would appear as draining while it is a spare.
-		if s.Kind == live.Node && slices.ContainsFunc(from.Servers, func(other live.Server) bool {
+		if s.Kind == telemetry.Node && slices.ContainsFunc(from.Servers, func(other telemetry.Server) bool {
 			return other.Via == s.Address.Addr() && cluster.IsSpare(vs, &other)
 		}) {
 			s.State = string(v1alpha1.ObservedUp)
@@ -179,7 +179,7 @@ func (b *builder) convert(vs *v1alpha1.VirtualServer, from *live.Port) Port {
 		server.Node = cmp.Or(server.Node, cluster.SelectedNode(&s))
 		server.Spare = cluster.IsSpare(vs, &s)
 		if counted := b.ports.Find(cluster.Reporter{Component: cluster.Agent, Node: server.Node}, from.Target); counted != nil && s.Via.IsValid() {
-			if i := slices.IndexFunc(counted.Servers, func(pod live.Server) bool { return s.Is(pod.Address) }); i >= 0 {
+			if i := slices.IndexFunc(counted.Servers, func(pod telemetry.Server) bool { return s.Is(pod.Address) }); i >= 0 {
 				server.Traffic = counted.Servers[i].Traffic
 			}
 		}

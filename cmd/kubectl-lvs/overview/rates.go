@@ -7,17 +7,17 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 type serverKey struct {
-	target  live.Target
+	target  telemetry.Target
 	address netip.AddrPort
 }
 
 // podTraffic yields the counters that agents have reported.
-func (o *Overview) podTraffic() iter.Seq2[serverKey, *live.Traffic] {
-	return func(yield func(serverKey, *live.Traffic) bool) {
+func (o *Overview) podTraffic() iter.Seq2[serverKey, *telemetry.Traffic] {
+	return func(yield func(serverKey, *telemetry.Traffic) bool) {
 		for i := range o.Ports {
 			for _, server := range o.Ports[i].Servers {
 				if server.Via.IsValid() && server.Traffic != nil && !yield(serverKey{o.Ports[i].Target, server.Address}, server.Traffic) {
@@ -48,23 +48,23 @@ func (o *Overview) AddRates(earlier *Overview) {
 		if then == nil || now.Connections < then.Connections || now.Received.Packets < then.Received.Packets || now.Received.Bytes < then.Received.Bytes {
 			continue
 		}
-		now.Rate = &live.Rate{
+		now.Rate = &telemetry.Rate{
 			Connections: float64(now.Connections-then.Connections) / seconds,
 			Packets:     float64(now.Received.Packets-then.Received.Packets) / seconds,
 			Bytes:       float64(now.Received.Bytes-then.Received.Bytes) / seconds,
 		}
 		if now.Cached != nil {
-			now.Rate.CachedPackets = float64(now.Cached.Minus(*cmp.Or(then.Cached, &live.Volume{})).Packets) / seconds
+			now.Rate.CachedPackets = float64(now.Cached.Minus(*cmp.Or(then.Cached, &telemetry.Volume{})).Packets) / seconds
 		}
 	}
 }
 
 // rateSums adds up the directors' rates of one port, by server. The zero key is for the port itself.
 // With BGP each director has a share, and after a takeover one moving average decays as another rises.
-type rateSums map[netip.AddrPort]live.Rate
+type rateSums map[netip.AddrPort]telemetry.Rate
 
-func (r rateSums) add(port *live.Port) {
-	add := func(key netip.AddrPort, t *live.Traffic) {
+func (r rateSums) add(port *telemetry.Port) {
+	add := func(key netip.AddrPort, t *telemetry.Traffic) {
 		if sum := r[key]; t != nil && t.Rate != nil {
 			r[key] = sum.Plus(*t.Rate)
 		}
@@ -77,7 +77,7 @@ func (r rateSums) add(port *live.Port) {
 
 // applyTo returns a copy of a port with the sums, except for the pods that agents count.
 func (r rateSums) applyTo(port Port) Port {
-	withSum := func(key netip.AddrPort, t *live.Traffic) *live.Traffic {
+	withSum := func(key netip.AddrPort, t *telemetry.Traffic) *telemetry.Traffic {
 		if t != nil {
 			t = new(*t)
 			t.Rate = new(r[key])

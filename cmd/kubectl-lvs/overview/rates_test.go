@@ -7,19 +7,19 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 func TestAddRates(t *testing.T) {
 	at := func(seconds int64, count uint64) *Overview {
-		pod := live.Server{Via: netip.MustParseAddr("192.0.2.31"), Traffic: &live.Traffic{Connections: count, Received: live.Volume{Packets: 5 * count}}}
+		pod := telemetry.Server{Via: netip.MustParseAddr("192.0.2.31"), Traffic: &telemetry.Traffic{Connections: count, Received: telemetry.Volume{Packets: 5 * count}}}
 		return &Overview{Time: time.Unix(seconds, 0), Ports: []Port{{Servers: []Server{{Server: pod}}}}}
 	}
 	for name, tc := range map[string]struct {
 		earlier *Overview
-		want    *live.Rate
+		want    *telemetry.Rate
 	}{
-		"steady":        {at(8, 80), &live.Rate{Connections: 10, Packets: 50}},
+		"steady":        {at(8, 80), &telemetry.Rate{Connections: 10, Packets: 50}},
 		"first reading": {nil, nil},
 		"new pod":       {&Overview{}, nil},
 		"reset":         {at(8, 900), nil},

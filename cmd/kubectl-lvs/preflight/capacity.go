@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 const (
@@ -20,7 +20,7 @@ const (
 
 // fullest tracks the usage that is nearest to its limit.
 type fullest struct {
-	live.Usage
+	telemetry.Usage
 
 	node, family string
 }
@@ -34,7 +34,7 @@ func (f *fullest) consider(other fullest) {
 }
 
 // capacity checks the limits that a director reaches first as its cluster grows.
-func capacity(directors map[cluster.Reporter]live.Capacity, nodes int) (results []Result) {
+func capacity(directors map[cluster.Reporter]telemetry.Capacity, nodes int) (results []Result) {
 	var memory, neighbors fullest
 	byNode := func(a, b cluster.Reporter) int { return strings.Compare(a.Node, b.Node) }
 	for _, director := range slices.SortedFunc(maps.Keys(directors), byNode) {
@@ -52,7 +52,7 @@ func capacity(directors map[cluster.Reporter]live.Capacity, nodes int) (results 
 	if neighbors.Limit > 0 {
 		results = append(results, neighborsResult(neighbors))
 	} else if float64(nodes) > warningShare*defaultNeighbors {
-		assumed := live.Usage{Used: int64(nodes), Limit: defaultNeighbors}
+		assumed := telemetry.Usage{Used: int64(nodes), Limit: defaultNeighbors}
 		results = append(results, neighborsResult(fullest{assumed, "a director with Linux's defaults", "ipv4"}))
 	}
 	return results

@@ -6,16 +6,16 @@ import (
 	"testing"
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 func TestCapacity(t *testing.T) {
-	directors := func(mib, neighbors6 int64) map[cluster.Reporter]live.Capacity {
-		return map[cluster.Reporter]live.Capacity{
-			{Node: "unlimited"}: {Memory: live.Usage{Used: 1 << 40}},
+	directors := func(mib, neighbors6 int64) map[cluster.Reporter]telemetry.Capacity {
+		return map[cluster.Reporter]telemetry.Capacity{
+			{Node: "unlimited"}: {Memory: telemetry.Usage{Used: 1 << 40}},
 			{Node: "lb-1"}: {
-				Memory:    live.Usage{Used: mib << 20, Limit: 512 << 20},
-				Neighbors: map[string]live.Usage{"ipv4": {Used: 20, Limit: 1024}, "ipv6": {Used: neighbors6, Limit: 1024}},
+				Memory:    telemetry.Usage{Used: mib << 20, Limit: 512 << 20},
+				Neighbors: map[string]telemetry.Usage{"ipv4": {Used: 20, Limit: 1024}, "ipv6": {Used: neighbors6, Limit: 1024}},
 			},
 		}
 	}

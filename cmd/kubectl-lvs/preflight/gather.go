@@ -16,7 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // Fact is a value from the cluster. Gap is the reason why it could not be read, or empty.
@@ -43,7 +43,7 @@ type Facts struct {
 	PoolsGap string
 	// Tables and Capacities have the running directors that have responded.
 	Tables     []ConnectionTable
-	Capacities map[cluster.Reporter]live.Capacity
+	Capacities map[cluster.Reporter]telemetry.Capacity
 	Directors  []v1alpha1.Director
 }
 

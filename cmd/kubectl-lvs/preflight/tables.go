@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // maxEntriesPerBucket is also the threshold of the alert LVSHashTableTooSmall.
@@ -36,7 +36,7 @@ func (f *Facts) gatherDirectors(ctx context.Context, c *cluster.Client) {
 	ports, _ := c.Ports(ctx, state, directors, netip.Addr{})
 	for i, director := range directors {
 		if buckets := state.Directors[i].Status.ConnectionTableSize; buckets > 0 && len(ports[director]) > 0 {
-			f.Tables = append(f.Tables, ConnectionTable{director.Node, live.Entries(ports[director]), buckets})
+			f.Tables = append(f.Tables, ConnectionTable{director.Node, telemetry.Entries(ports[director]), buckets})
 		}
 	}
 }

@@ -24,7 +24,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
-	"github.com/lvs-operator/lvs-operator/internal/live/export"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/nodeaddresses"
 	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
@@ -37,6 +36,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/pods"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podtraffic"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry/export"
 )
 
 const usage = `realserver agent configures the pods of this node as real servers when a VirtualServer

@@ -14,10 +14,10 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/flowcache"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
-	"github.com/lvs-operator/lvs-operator/internal/live/export"
 	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry/export"
 )
 
 // defaultStateDir differs from those of the director and of "realserver run", because one node can

@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 func TestCapacity(t *testing.T) {
@@ -25,7 +25,7 @@ func TestCapacity(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := Capacity(proc, 512<<20)
-	want := live.Capacity{Memory: live.Usage{Used: 260 << 20, Limit: 512 << 20}, Neighbors: map[string]live.Usage{"ipv4": {Used: 900, Limit: 1024}}}
+	want := telemetry.Capacity{Memory: telemetry.Usage{Used: 260 << 20, Limit: 512 << 20}, Neighbors: map[string]telemetry.Usage{"ipv4": {Used: 900, Limit: 1024}}}
 	if diff := cmp.Diff(want, got); diff != "" || err != nil {
 		t.Errorf("Capacity() = %v (-want +got):\n%s", err, diff)
 	}

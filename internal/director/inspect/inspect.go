@@ -13,11 +13,11 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
-	"github.com/lvs-operator/lvs-operator/internal/director/checks"
+	"github.com/lvs-operator/lvs-operator/internal/director/vipcheck"
 	"github.com/lvs-operator/lvs-operator/internal/health"
-	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // Director provides the desired and the observed state of VIPs.
@@ -34,9 +34,9 @@ type Director interface {
 // Kernel reads IPVS.
 type Kernel interface {
 	// Statistics omits services that do not exist. With an error it returns those read so far.
-	Statistics(context.Context, []netstate.ServiceKey) (map[netstate.ServiceKey]live.Statistics, error)
+	Statistics(context.Context, []netstate.ServiceKey) (map[netstate.ServiceKey]telemetry.Statistics, error)
 	// Handshakes counts the TCP connections of the matching clients by destination.
-	Handshakes(ctx context.Context, service netstate.ServiceKey, match func(client netip.Addr) bool) (map[netip.Addr]live.Handshakes, error)
+	Handshakes(ctx context.Context, service netstate.ServiceKey, match func(client netip.Addr) bool) (map[netip.Addr]telemetry.Handshakes, error)
 }
 
 // Inspector implements export.Source for a director.
@@ -47,7 +47,7 @@ type Inspector struct {
 	// Dropped returns the attempts that the limit of each entry has dropped.
 	Dropped func([]netstate.GuardKey) ([]uint64, error)
 	// Link returns the interface of a VIP, or nil while there is none.
-	Link func(vip netip.Addr) *checks.Link
+	Link func(vip netip.Addr) *vipcheck.Link
 }
 
 // VIPs implements export.Director.
@@ -63,12 +63,12 @@ func (i *Inspector) VIPs() (vips []netip.Addr, ports int) {
 }
 
 // Ports implements export.Source.
-func (i *Inspector) Ports(vip netip.Addr) []live.Port {
+func (i *Inspector) Ports(vip netip.Addr) []telemetry.Port {
 	vips := []netip.Addr{vip}
 	if !vip.IsValid() {
 		vips, _ = i.VIPs()
 	}
-	var ports []live.Port
+	var ports []telemetry.Port
 	for _, vip := range vips {
 		desired, planned := i.Director.Plan(vip)
 		if !planned {
@@ -86,7 +86,7 @@ func (i *Inspector) Ports(vip netip.Addr) []live.Port {
 }
 
 // Measure implements export.Source.
-func (i *Inspector) Measure(ctx context.Context, ports []live.Port) error {
+func (i *Inspector) Measure(ctx context.Context, ports []telemetry.Port) error {
 	var keys []netstate.ServiceKey
 	for n := range ports {
 		if !ports[n].Proxied {
@@ -113,9 +113,9 @@ func (i *Inspector) Measure(ctx context.Context, ports []live.Port) error {
 	return errors.Join(err, i.measureLimits(ports))
 }
 
-func (i *Inspector) measureLimits(ports []live.Port) error {
+func (i *Inspector) measureLimits(ports []telemetry.Port) error {
 	var entries []netstate.GuardKey
-	var limited []*live.Port
+	var limited []*telemetry.Port
 	byPort := map[netstate.ServiceKey]netstate.GuardKey{}
 	for n := range ports {
 		if n == 0 || ports[n].VIP != ports[n-1].VIP {
@@ -141,7 +141,7 @@ func (i *Inspector) measureLimits(ports []live.Port) error {
 	return err
 }
 
-func keyOf(port *live.Port) netstate.ServiceKey {
+func keyOf(port *telemetry.Port) netstate.ServiceKey {
 	key := port.Key()
 	key.Marked = port.Marked
 	return key
@@ -160,9 +160,9 @@ func (i *Inspector) deliveriesOf(vip netip.Addr) deliveries {
 }
 
 // destinationOf returns the address by which IPVS knows a server.
-func (d deliveries) destinationOf(server *live.Server) netip.Addr {
+func (d deliveries) destinationOf(server *telemetry.Server) netip.Addr {
 	addr := server.Address.Addr()
-	if server.Kind == live.Node {
+	if server.Kind == telemetry.Node {
 		return cmp.Or(d[addr], addr)
 	}
 	return addr

@@ -8,19 +8,19 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // partialKernel fails after it has read one service.
 type partialKernel struct {
 	Kernel
-	first live.Statistics
+	first telemetry.Statistics
 }
 
-func (k partialKernel) Statistics(_ context.Context, keys []netstate.ServiceKey) (map[netstate.ServiceKey]live.Statistics, error) {
-	return map[netstate.ServiceKey]live.Statistics{keys[0]: k.first}, context.DeadlineExceeded
+func (k partialKernel) Statistics(_ context.Context, keys []netstate.ServiceKey) (map[netstate.ServiceKey]telemetry.Statistics, error) {
+	return map[netstate.ServiceKey]telemetry.Statistics{keys[0]: k.first}, context.DeadlineExceeded
 }
 
 type oneNode struct {
@@ -35,24 +35,24 @@ func (d oneNode) Plan(netip.Addr) (plan.Desired, bool) {
 func TestMeasureAttributesTrafficToHostsAndNodes(t *testing.T) {
 	host := netip.MustParseAddrPort("192.0.2.9:80")
 	node := netip.MustParseAddrPort("192.0.2.31:80")
-	target := func(port uint16) live.Target {
-		return live.Target{VIP: netip.MustParseAddr("192.0.2.100"), Protocol: "TCP", Port: port}
+	target := func(port uint16) telemetry.Target {
+		return telemetry.Target{VIP: netip.MustParseAddr("192.0.2.100"), Protocol: "TCP", Port: port}
 	}
-	servers := []live.Server{
-		{Kind: live.RealServer, Address: host},
-		{Kind: live.Node, Address: node, Method: "DR"},
-		{Kind: live.RealServer, Address: host, Via: node.Addr()},
+	servers := []telemetry.Server{
+		{Kind: telemetry.RealServer, Address: host},
+		{Kind: telemetry.Node, Address: node, Method: "DR"},
+		{Kind: telemetry.RealServer, Address: host, Via: node.Addr()},
 	}
-	ports := []live.Port{{Target: target(79), Proxied: true}, {Target: target(80), Marked: true, Servers: servers}, {Target: target(81)}}
-	inspector := Inspector{Director: oneNode{addr: node.Addr()}, Kernel: partialKernel{first: live.Statistics{Destinations: map[netip.AddrPort]live.Traffic{
+	ports := []telemetry.Port{{Target: target(79), Proxied: true}, {Target: target(80), Marked: true, Servers: servers}, {Target: target(81)}}
+	inspector := Inspector{Director: oneNode{addr: node.Addr()}, Kernel: partialKernel{first: telemetry.Statistics{Destinations: map[netip.AddrPort]telemetry.Traffic{
 		host: {Connections: 1},
 		netip.AddrPortFrom(netstate.DeliveryAddress(node.Addr()), 80): {Connections: 2},
 	}}}}
 	if err := inspector.Measure(t.Context(), ports); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("Measure = %v, want the kernel's error", err)
 	}
-	got := []*live.Traffic{ports[0].Traffic, servers[0].Traffic, servers[1].Traffic, servers[2].Traffic, ports[2].Traffic}
-	if diff := cmp.Diff([]*live.Traffic{nil, {Connections: 1}, {Connections: 2}, nil, nil}, got); diff != "" {
+	got := []*telemetry.Traffic{ports[0].Traffic, servers[0].Traffic, servers[1].Traffic, servers[2].Traffic, ports[2].Traffic}
+	if diff := cmp.Diff([]*telemetry.Traffic{nil, {Connections: 1}, {Connections: 2}, nil, nil}, got); diff != "" {
 		t.Errorf("traffic (-want +got):\n%s", diff)
 	}
 }

@@ -8,16 +8,16 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/checks"
+	"github.com/lvs-operator/lvs-operator/internal/director/vipcheck"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
-	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 const (
-	// discardPort is the port of live.ServerProbe.OtherPort. A server that does listen there
+	// discardPort is the port of telemetry.ServerProbe.OtherPort. A server that does listen there
 	// ignores what it receives (RFC 863).
 	discardPort = 9
 	// resolveAttempts gives a busy host several times the usual 100 ms to answer ARP or NDP.
@@ -25,7 +25,7 @@ const (
 )
 
 // Probe implements export.Source. It takes about 3 s if a server does not reply.
-func (i *Inspector) Probe(ctx context.Context, port live.Port) (result live.Probe, err error) {
+func (i *Inspector) Probe(ctx context.Context, port telemetry.Port) (result telemetry.Probe, err error) {
 	p, ready := prober{link: i.Link(port.VIP), port: &port}, false
 	if p.link != nil {
 		p.origin, ready = p.link.Origin()
@@ -33,8 +33,8 @@ func (i *Inspector) Probe(ctx context.Context, port live.Port) (result live.Prob
 	if !ready {
 		return result, errors.New("the announcement interface is not ready")
 	}
-	servers := slices.DeleteFunc(slices.Clone(port.Servers), func(s live.Server) bool { return s.Weight == 0 || s.Via.IsValid() })
-	servers = servers[:min(len(servers), live.MaxProbedServers)]
+	servers := slices.DeleteFunc(slices.Clone(port.Servers), func(s telemetry.Server) bool { return s.Weight == 0 || s.Via.IsValid() })
+	servers = servers[:min(len(servers), telemetry.MaxProbedServers)]
 	if err := p.resolve(ctx, servers); err != nil {
 		return result, err
 	}
@@ -42,12 +42,12 @@ func (i *Inspector) Probe(ctx context.Context, port live.Port) (result live.Prob
 		result.Responders = append(result.Responders, mac.String())
 	}
 	var wg sync.WaitGroup
-	result.Servers = make([]live.ServerProbe, len(servers))
+	result.Servers = make([]telemetry.ServerProbe, len(servers))
 	for n := range servers {
 		wg.Go(func() { result.Servers[n] = p.server(ctx, &servers[n]) })
 	}
 	wg.Go(func() { result.Through = p.through(ctx) })
-	var handshakes map[netip.Addr]live.Handshakes
+	var handshakes map[netip.Addr]telemetry.Handshakes
 	if port.Announced {
 		// The chain only explains other evidence, so an unreadable firewall does not fail the probe.
 		result.Firewall, _ = p.link.Firewall(ctx, port.Key())
@@ -63,9 +63,9 @@ func (i *Inspector) Probe(ctx context.Context, port live.Port) (result live.Prob
 
 // prober holds the state of one Probe call.
 type prober struct {
-	link   *checks.Link
-	origin reachability.Prober
-	port   *live.Port
+	link   *vipcheck.Link
+	origin vipprobe.Prober
+	port   *telemetry.Port
 	// macs has an entry for each address that was requested by ARP or NDP.
 	macs map[netip.Addr][]ethernet.MAC
 }
@@ -75,7 +75,7 @@ func (p *prober) onLink(addr netip.Addr) bool {
 }
 
 // resolve finds the hosts that answer for the VIP and for the servers on other nodes.
-func (p *prober) resolve(ctx context.Context, servers []live.Server) (err error) {
+func (p *prober) resolve(ctx context.Context, servers []telemetry.Server) (err error) {
 	pending := []netip.Addr{p.port.VIP}
 	for n := range servers {
 		addr := servers[n].Address.Addr()
@@ -98,36 +98,36 @@ func (p *prober) resolve(ctx context.Context, servers []live.Server) (err error)
 	return err
 }
 
-func (p *prober) through(ctx context.Context) live.Reply {
+func (p *prober) through(ctx context.Context) telemetry.Reply {
 	switch responders := p.macs[p.port.VIP]; {
 	case !p.port.CanProbe():
 		return ""
 	case p.port.Announced && p.port.Proxied:
-		return live.Connect(ctx, netip.AddrPortFrom(p.port.VIP, p.port.Port))
+		return telemetry.Connect(ctx, netip.AddrPortFrom(p.port.VIP, p.port.Port))
 	case p.port.Announced || len(responders) != 1:
 		return ""
 	default:
-		return p.send(ctx, reachability.Director{MAC: responders[0][:]}, keyOf(p.port))
+		return p.send(ctx, vipprobe.Director{MAC: responders[0][:]}, keyOf(p.port))
 	}
 }
 
-func (p *prober) server(ctx context.Context, server *live.Server) live.ServerProbe {
+func (p *prober) server(ctx context.Context, server *telemetry.Server) telemetry.ServerProbe {
 	macs, requested := p.macs[server.Address.Addr()]
-	result := live.ServerProbe{Address: server.Address, Absent: requested && len(macs) == 0}
+	result := telemetry.ServerProbe{Address: server.Address, Absent: requested && len(macs) == 0}
 	var wg sync.WaitGroup
-	if p.port.CanProbe() && server.Kind != live.Node {
+	if p.port.CanProbe() && server.Kind != telemetry.Node {
 		wg.Go(func() {
-			result.Direct = live.Connect(ctx, netip.AddrPortFrom(server.Address.Addr(), cmp.Or(server.Address.Port(), p.port.Port)))
+			result.Direct = telemetry.Connect(ctx, netip.AddrPortFrom(server.Address.Addr(), cmp.Or(server.Address.Port(), p.port.Port)))
 		})
 	}
 	if len(macs) > 0 {
 		result.MAC = macs[0].String()
-		to := reachability.Director{MAC: macs[0][:], IsServer: true, Forwarded: true}
+		to := vipprobe.Director{MAC: macs[0][:], IsServer: true, Forwarded: true}
 		// The second probe matters only if the first gets no reply, but waiting for that would
 		// double the duration.
 		other, cancel := context.WithCancel(ctx)
 		defer cancel()
-		if server.Kind != live.Node {
+		if server.Kind != telemetry.Node {
 			wg.Go(func() {
 				result.OtherPort = p.send(other, to, netstate.ServiceKey{Key: p.port.Key().Key, Protocol: netstate.TCP, Port: discardPort})
 			})
@@ -135,7 +135,7 @@ func (p *prober) server(ctx context.Context, server *live.Server) live.ServerPro
 		if p.port.CanProbe() {
 			result.VIP = p.send(ctx, to, p.port.Key())
 		}
-		if result.VIP == live.Accepted {
+		if result.VIP == telemetry.Accepted {
 			cancel()
 		}
 	}
@@ -144,13 +144,13 @@ func (p *prober) server(ctx context.Context, server *live.Server) live.ServerPro
 }
 
 // send returns the zero Reply if no SYN could be sent, as for a service that is not TCP.
-func (p *prober) send(ctx context.Context, to reachability.Director, service netstate.ServiceKey) live.Reply {
+func (p *prober) send(ctx context.Context, to vipprobe.Director, service netstate.ServiceKey) telemetry.Reply {
 	results, err := p.link.Connect(ctx, p.origin, to, []netstate.ServiceKey{service})
 	if err != nil || len(results) != 1 {
 		return ""
 	}
-	return map[reachability.State]live.Reply{
-		reachability.Reached: live.Accepted, reachability.Refused: live.Refused,
-		reachability.Dropped: live.Silent, reachability.RoutedBack: live.RoutedBack,
+	return map[vipprobe.State]telemetry.Reply{
+		vipprobe.Reached: telemetry.Accepted, vipprobe.Refused: telemetry.Refused,
+		vipprobe.Dropped: telemetry.Silent, vipprobe.RoutedBack: telemetry.RoutedBack,
 	}[results[0].State]
 }

@@ -3,7 +3,7 @@ package natcheck
 import (
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 const (
@@ -25,7 +25,7 @@ type history struct {
 }
 
 // next returns the history after a reading.
-func (h history) next(traffic live.Traffic, now time.Time) history {
+func (h history) next(traffic telemetry.Traffic, now time.Time) history {
 	next := history{connections: traffic.Connections, connectedAt: h.connectedAt}
 	if traffic.Sent != nil {
 		next.replies = traffic.Sent.Packets

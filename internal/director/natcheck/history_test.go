@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 func TestSilent(t *testing.T) {
@@ -30,7 +30,7 @@ func TestSilent(t *testing.T) {
 		h, now := history{}, time.Now()
 		for _, reading := range tc.readings {
 			now = now.Add(tc.interval)
-			h = h.next(live.Traffic{Connections: reading[0], Sent: &live.Volume{Packets: reading[1]}}, now)
+			h = h.next(telemetry.Traffic{Connections: reading[0], Sent: &telemetry.Volume{Packets: reading[1]}}, now)
 		}
 		if got := h.silent(tc.severalPorts); got != tc.want {
 			t.Errorf("%s: silent() = %t, want %t", name, got, tc.want)

@@ -19,11 +19,11 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
-	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 const (
@@ -39,7 +39,7 @@ type Config struct {
 	Node string
 	// Plans returns the plans that have a gateway or use NAT.
 	Plans      func() []plan.Desired
-	Statistics func(context.Context, []netstate.ServiceKey) (map[netstate.ServiceKey]live.Statistics, error)
+	Statistics func(context.Context, []netstate.ServiceKey) (map[netstate.ServiceKey]telemetry.Statistics, error)
 	Reach      func(netip.Addr) (plan.Reach, bool)
 	// Changed is called when the result for a VIP has changed.
 	Changed func(netstate.Key)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
-	"github.com/lvs-operator/lvs-operator/internal/director/l2"
+	"github.com/lvs-operator/lvs-operator/internal/director/arppolicy"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
@@ -21,7 +21,7 @@ import (
 func Failure(err error) conditions.Failure {
 	var (
 		scheduler ipvs.SchedulerUnavailable
-		claimed   l2.AddressClaimed
+		claimed   arppolicy.AddressClaimed
 		module    kmod.Missing
 	)
 	switch {

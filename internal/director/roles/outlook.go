@@ -27,7 +27,7 @@ func (p Prospect) lacksAnything() bool { return p.Unheard || p.NoReference || p.
 
 // Outlook tracks whether this director could replace a dead holder before its Lease expires. It is safe for concurrent use.
 type Outlook struct {
-	// Evidence is arpprobe.Prober.Evidence.
+	// Evidence is peerprobe.Prober.Evidence.
 	Evidence func(node string) (hasReference, proven bool)
 
 	mu               sync.Mutex

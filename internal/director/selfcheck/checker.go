@@ -16,13 +16,13 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
-	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 const (
@@ -48,11 +48,11 @@ type Firewall interface {
 	// Drops lists the chains that drop each packet before IPVS receives it.
 	Drops(context.Context, []firewall.Packet) ([][]firewall.Chain, error)
 	// Counts returns how many packets arrived for each service, and how many reached IPVS.
-	Counts(context.Context, []netstate.ServiceKey) (map[netstate.ServiceKey]reachability.Counts, error)
+	Counts(context.Context, []netstate.ServiceKey) (map[netstate.ServiceKey]vipprobe.Counts, error)
 }
 
 // Connect connects to services on another host the way a client on the link does.
-type Connect func(ctx context.Context, from reachability.Prober, to reachability.Director, services []netstate.ServiceKey) ([]reachability.Result, error)
+type Connect func(ctx context.Context, from vipprobe.Prober, to vipprobe.Director, services []netstate.ServiceKey) ([]vipprobe.Result, error)
 
 // Store is the part of programmer.Store that a Checker uses.
 type Store interface {
@@ -87,7 +87,7 @@ type Checker struct {
 	counters   map[netstate.ServiceKey]counter
 	searchedAt time.Time
 	// suspects are the services that a chain appears to drop, as of a search that expires at suspectsUntil.
-	suspects      map[netstate.ServiceKey]*live.Chain
+	suspects      map[netstate.ServiceKey]*telemetry.Chain
 	suspectsUntil time.Time
 
 	mu sync.Mutex
@@ -179,13 +179,13 @@ func peersReportDrops(view gossip.View, own net.HardwareAddr) bool {
 }
 
 // FindChain returns the first chain that appears to drop the packets of a service, or nil.
-func (c *Checker) FindChain(ctx context.Context, service netstate.ServiceKey) (*live.Chain, error) {
+func (c *Checker) FindChain(ctx context.Context, service netstate.ServiceKey) (*telemetry.Chain, error) {
 	found, err := c.firstChains(ctx, []netstate.ServiceKey{service})
 	return found[service], err
 }
 
 // firstChains is FindChain for several services. It omits those that no chain drops.
-func (c *Checker) firstChains(ctx context.Context, services []netstate.ServiceKey) (map[netstate.ServiceKey]*live.Chain, error) {
+func (c *Checker) firstChains(ctx context.Context, services []netstate.ServiceKey) (map[netstate.ServiceKey]*telemetry.Chain, error) {
 	view, packets := c.env.View(), make([]firewall.Packet, len(services))
 	for i, service := range services {
 		packets[i] = firewall.Packet{
@@ -193,10 +193,10 @@ func (c *Checker) firstChains(ctx context.Context, services []netstate.ServiceKe
 		}
 	}
 	all, err := c.cfg.Firewall.Drops(ctx, packets)
-	first := map[netstate.ServiceKey]*live.Chain{}
+	first := map[netstate.ServiceKey]*telemetry.Chain{}
 	for i, chains := range all {
 		if len(chains) > 0 {
-			first[services[i]] = &live.Chain{
+			first[services[i]] = &telemetry.Chain{
 				Name:       chains[0].String(),
 				Advice:     chains[0].Advice(packets[i]),
 				Command:    chains[0].Command(packets[i]),
@@ -252,6 +252,6 @@ func (SystemFirewall) Drops(ctx context.Context, packets []firewall.Packet) ([][
 }
 
 // Counts implements Firewall.
-func (SystemFirewall) Counts(ctx context.Context, services []netstate.ServiceKey) (map[netstate.ServiceKey]reachability.Counts, error) {
-	return reachability.ReadCounts(ctx, services)
+func (SystemFirewall) Counts(ctx context.Context, services []netstate.ServiceKey) (map[netstate.ServiceKey]vipprobe.Counts, error) {
+	return vipprobe.ReadCounts(ctx, services)
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -17,8 +17,8 @@ const maxCountedServices = 256
 const searchBackoff = 100
 
 type counter struct {
-	last   reachability.Counts
-	status reachability.Status
+	last   vipprobe.Counts
+	status vipprobe.Status
 }
 
 // count compares the packets that arrive for each service with those that reach IPVS. This is the
@@ -86,7 +86,7 @@ func (c *Checker) servicesToCount() []netstate.ServiceKey {
 
 func (c *Checker) countersShowDrops() bool {
 	for _, counter := range c.counters {
-		if counter.status.Current == reachability.Dropping {
+		if counter.status.Current == vipprobe.Dropping {
 			return true
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
-	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -32,15 +32,15 @@ type probeKey struct {
 }
 
 type probeHistory struct {
-	status reachability.Status
-	last   reachability.Observation
+	status vipprobe.Status
+	last   vipprobe.Observation
 	at     time.Time
 }
 
 // Origin returns the source for connections from a link, and whether that link is ready.
-func Origin(env *state.Env, name string) (reachability.Prober, bool) {
+func Origin(env *state.Env, name string) (vipprobe.Prober, bool) {
 	link := env.View().Link(name)
-	return reachability.Prober{Node: env.Node, Interface: link.Index, MAC: link.MAC, Addresses: env.WithoutVIPs(link.Addresses)},
+	return vipprobe.Prober{Node: env.Node, Interface: link.Index, MAC: link.MAC, Addresses: env.WithoutVIPs(link.Addresses)},
 		link.Running && len(link.MAC) == len(gossip.MAC{})
 }
 
@@ -57,7 +57,7 @@ func (c *Checker) probePeers(ctx context.Context, network Network) {
 	onLink := slices.DeleteFunc(slices.Clone(c.env.Peers().List), func(p peers.Peer) bool { return p.OtherRack })
 	assigned := assignedPeers(c.env.Node, onLink)
 	macs := make([]ethernet.MAC, len(assigned))
-	results := make([][]reachability.Result, len(assigned))
+	results := make([][]vipprobe.Result, len(assigned))
 	var wg sync.WaitGroup
 	for i, peer := range assigned {
 		mac, ok := peer.ParsedMAC()
@@ -86,7 +86,7 @@ func (c *Checker) probePeers(ctx context.Context, network Network) {
 
 // connect probes each service of a peer on the network of its VIP. It skips a network that either
 // director lacks.
-func (c *Checker) connect(ctx context.Context, network Network, peer peers.Peer, services []netstate.ServiceKey) (all []reachability.Result, err error) {
+func (c *Checker) connect(ctx context.Context, network Network, peer peers.Peer, services []netstate.ServiceKey) (all []vipprobe.Result, err error) {
 	placement := c.env.View().Placement
 	byNetwork := map[netstate.Network][]netstate.ServiceKey{}
 	for _, service := range services {
@@ -103,11 +103,11 @@ func (c *Checker) connect(ctx context.Context, network Network, peer peers.Peer,
 		if !ready || !ok {
 			continue
 		}
-		from.Present = func(ctx context.Context, _ reachability.Director) bool {
+		from.Present = func(ctx context.Context, _ vipprobe.Director) bool {
 			found, err := network.Probe(ctx, to.Addresses())
 			return err == nil && len(found.Answers) > 0
 		}
-		found, err := c.cfg.Connect(ctx, from, reachability.Director{Node: to.Node, MAC: mac[:]}, services)
+		found, err := c.cfg.Connect(ctx, from, vipprobe.Director{Node: to.Node, MAC: mac[:]}, services)
 		if err != nil {
 			return nil, err
 		}
@@ -143,7 +143,7 @@ func assignedPeers(node string, list []peers.Peer) []peers.Peer {
 func (c *Checker) servicesToProbe(peer gossip.MAC) []netstate.ServiceKey {
 	var services []netstate.ServiceKey
 	for key, history := range c.probes {
-		if key.peer == peer && history.last == reachability.Dropping {
+		if key.peer == peer && history.last == vipprobe.Dropping {
 			services = append(services, key.service)
 		}
 	}
@@ -160,16 +160,16 @@ func (c *Checker) servicesToProbe(peer gossip.MAC) []netstate.ServiceKey {
 
 func (c *Checker) anyUnanswered() bool {
 	for _, history := range c.probes {
-		if history.last == reachability.Dropping {
+		if history.last == vipprobe.Dropping {
 			return true
 		}
 	}
 	return false
 }
 
-func (c *Checker) record(peer gossip.MAC, results []reachability.Result) {
+func (c *Checker) record(peer gossip.MAC, results []vipprobe.Result) {
 	for _, result := range results {
-		if sign := result.Observation(); sign != reachability.Inconclusive {
+		if sign := result.Observation(); sign != vipprobe.Inconclusive {
 			key := probeKey{peer, result.Service}
 			c.probes[key] = probeHistory{c.probes[key].status.Next(sign, result.At), sign, result.At}
 		}
@@ -181,8 +181,8 @@ func (c *Checker) record(peer gossip.MAC, results []reachability.Result) {
 func (c *Checker) reports() []gossip.Reach {
 	drops := map[gossip.MAC]bool{}
 	for key, history := range c.probes {
-		if history.status.Current != reachability.Inconclusive {
-			drops[key.peer] = drops[key.peer] || history.status.Current == reachability.Dropping
+		if history.status.Current != vipprobe.Inconclusive {
+			drops[key.peer] = drops[key.peer] || history.status.Current == vipprobe.Dropping
 		}
 	}
 	var reports []gossip.Reach

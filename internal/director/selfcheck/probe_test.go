@@ -12,7 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
-	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
@@ -52,12 +52,12 @@ func TestProbesFindPeerThatDrops(t *testing.T) {
 		set := peers.Set{List: []peers.Peer{{Node: "lb-2", MAC: mac2.String(), Live: true}, {Node: "lb-3", MAC: mac3.String(), Live: true}}}
 		c := New(statetest.NewEnv(1, &set), Config{
 			Store: worker, Sample: worker.sample, Publish: func(change func(*gossip.State)) { change(&published) },
-			Connect: func(_ context.Context, _ reachability.Prober, to reachability.Director, services []netstate.ServiceKey) ([]reachability.Result, error) {
-				var results []reachability.Result
+			Connect: func(_ context.Context, _ vipprobe.Prober, to vipprobe.Director, services []netstate.ServiceKey) ([]vipprobe.Result, error) {
+				var results []vipprobe.Result
 				for _, service := range services {
-					result := reachability.Result{Service: service, State: reachability.Reached, At: time.Now()}
+					result := vipprobe.Result{Service: service, State: vipprobe.Reached, At: time.Now()}
 					if to.Node == dropping {
-						result.State = reachability.Dropped
+						result.State = vipprobe.Dropped
 					}
 					results = append(results, result)
 				}

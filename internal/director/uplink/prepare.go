@@ -53,7 +53,7 @@ type Worker interface {
 	EnqueueAll()
 }
 
-// Plans is the part of plans.Manager that a Preparer uses.
+// Plans is the part of pipeline.Manager that a Preparer uses.
 type Plans interface {
 	Adopt([]netstate.Key)
 	Settled(pool string) bool

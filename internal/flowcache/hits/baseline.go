@@ -3,7 +3,7 @@ package hits
 import (
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // baselineExpiry is how long a baseline outlasts the last reading of its series.
@@ -11,14 +11,14 @@ const baselineExpiry = time.Hour
 
 // sum is the hits of a port or a server.
 type sum struct {
-	Received live.Volume `json:"received"`
-	Sent     live.Volume `json:"sent"`
-	rate     live.Rate
+	Received telemetry.Volume `json:"received"`
+	Sent     telemetry.Volume `json:"sent"`
+	rate     telemetry.Rate
 }
 
 // add adds one of several equal shares of an entry.
 func (s *sum) add(e Entry, shares int) {
-	share := live.Volume{Packets: e.Volume.Packets / uint64(shares), Bytes: e.Volume.Bytes / uint64(shares)}
+	share := telemetry.Volume{Packets: e.Volume.Packets / uint64(shares), Bytes: e.Volume.Bytes / uint64(shares)}
 	if e.Reply {
 		s.Sent = s.Sent.Plus(share)
 		return
@@ -40,7 +40,7 @@ type baseline struct {
 }
 
 // apply adds hits to the kernel's traffic, and returns the next baseline.
-func (b baseline) apply(traffic *live.Traffic, hits sum, now time.Time) baseline {
+func (b baseline) apply(traffic *telemetry.Traffic, hits sum, now time.Time) baseline {
 	next := baseline{Kernel: traffic.Received.Packets, Last: hits, Seen: now, Start: b.Start}
 	switch {
 	case hits.Received.Packets < b.Last.Received.Packets:

@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/live"
-	"github.com/lvs-operator/lvs-operator/internal/live/export"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry/export"
 )
 
 var (
-	web  = live.Target{VIP: netip.MustParseAddr("192.0.2.100"), Port: 80, Protocol: "TCP"}
+	web  = telemetry.Target{VIP: netip.MustParseAddr("192.0.2.100"), Port: 80, Protocol: "TCP"}
 	host = netip.MustParseAddrPort("192.0.2.5:80")
 )
 
@@ -24,8 +24,8 @@ type kernel struct {
 	packets uint64
 }
 
-func (k kernel) Measure(_ context.Context, ports []live.Port) error {
-	ports[0].Traffic = &live.Traffic{Received: live.Volume{Packets: k.packets}}
+func (k kernel) Measure(_ context.Context, ports []telemetry.Port) error {
+	ports[0].Traffic = &telemetry.Traffic{Received: telemetry.Volume{Packets: k.packets}}
 	ports[0].Servers[0].Traffic = new(*ports[0].Traffic)
 	return nil
 }
@@ -42,14 +42,14 @@ func TestDirectorAddsHitsAcrossResets(t *testing.T) {
 		{"more traffic after that", 30, 2100, 130},
 		{"the report has started over", 31, 5, 36},
 	} {
-		scheduled := Entry{Path: Path{Target: web, Scheduled: true}, NextHops: []netip.Addr{host.Addr()}, Volume: live.Volume{Packets: step.hits}}
-		fromPeer := Entry{Path: Path{Target: web, Server: host}, Volume: live.Volume{Packets: 7}}
+		scheduled := Entry{Path: Path{Target: web, Scheduled: true}, NextHops: []netip.Addr{host.Addr()}, Volume: telemetry.Volume{Packets: step.hits}}
+		fromPeer := Entry{Path: Path{Target: web, Server: host}, Volume: telemetry.Volume{Packets: 7}}
 		if err := Write(filepath.Join(agentDir, FileName), Report{Entries: []Entry{scheduled, fromPeer}}); err != nil {
 			t.Fatal(err)
 		}
 		// Each step is a new process.
 		source := &Source{Source: kernel{packets: step.kernel}, AgentDir: agentDir, OwnDir: ownDir}
-		ports := []live.Port{{Target: web, Servers: []live.Server{{Address: host}}}}
+		ports := []telemetry.Port{{Target: web, Servers: []telemetry.Server{{Address: host}}}}
 		if err := source.Measure(t.Context(), ports); err != nil {
 			t.Fatal(err)
 		}
@@ -63,7 +63,7 @@ func TestDirectorAddsHitsAcrossResets(t *testing.T) {
 func TestRateFollowsTheTraffic(t *testing.T) {
 	var r Report
 	for range 30 {
-		r.Add(map[Path]live.Volume{{Target: web}: {Packets: 200}}, r.Time.Add(2*time.Second))
+		r.Add(map[Path]telemetry.Volume{{Target: web}: {Packets: 200}}, r.Time.Add(2*time.Second))
 	}
 	if rate := r.Entries[0].Rate.Packets; rate < 99 || rate > 101 {
 		t.Errorf("the rate is %.1f, want 100", rate)
@@ -77,9 +77,9 @@ func TestRateFollowsTheTraffic(t *testing.T) {
 func TestFullReportKeepsTheTotal(t *testing.T) {
 	var r Report
 	for round := range 3 {
-		added := map[Path]live.Volume{}
+		added := map[Path]telemetry.Volume{}
 		for i := range maxEntries {
-			added[Path{Target: web, MAC: fmt.Sprint(round, i)}] = live.Volume{Packets: 1}
+			added[Path{Target: web, MAC: fmt.Sprint(round, i)}] = telemetry.Volume{Packets: 1}
 		}
 		r.Add(added, time.Unix(int64(round+1), 0))
 	}

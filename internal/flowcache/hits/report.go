@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // FileName is the name of the Report in the agent's state directory.
@@ -29,7 +29,7 @@ const (
 
 // Path identifies the flows that share a counter.
 type Path struct {
-	Target live.Target `json:"target"`
+	Target telemetry.Target `json:"target"`
 	// Server is set for translated flows, and MAC for the others. In a range, the port is the first one.
 	Server netip.AddrPort `json:"server,omitzero"`
 	MAC    string         `json:"mac,omitempty"`
@@ -42,9 +42,9 @@ type Path struct {
 type Entry struct {
 	Path
 	// NextHops are the addresses of the host or node that IPVS chose, unless IPVS translates.
-	NextHops []netip.Addr `json:"nextHops,omitempty"`
-	Volume   live.Volume  `json:"volume"`
-	Rate     live.Rate    `json:"rate,omitzero"`
+	NextHops []netip.Addr     `json:"nextHops,omitempty"`
+	Volume   telemetry.Volume `json:"volume"`
+	Rate     telemetry.Rate   `json:"rate,omitzero"`
 	// Used is the Unix time of the last hit.
 	Used int64 `json:"used"`
 }
@@ -59,7 +59,7 @@ type Report struct {
 }
 
 // Add records the hits since the previous call, and reports whether an entry has changed.
-func (r *Report) Add(added map[Path]live.Volume, now time.Time) (changed bool) {
+func (r *Report) Add(added map[Path]telemetry.Volume, now time.Time) (changed bool) {
 	unknown := maps.Clone(added)
 	for _, e := range r.Entries {
 		delete(unknown, e.Path)
@@ -80,7 +80,7 @@ func (r *Report) Add(added map[Path]live.Volume, now time.Time) (changed bool) {
 		e.Rate.Packets = e.Rate.Packets*decay + float64(volume.Packets)/rateWindow.Seconds()
 		e.Rate.Bytes = e.Rate.Bytes*decay + float64(volume.Bytes)/rateWindow.Seconds()
 		if e.Rate.Packets < minRate {
-			e.Rate = live.Rate{}
+			e.Rate = telemetry.Rate{}
 		}
 	}
 	r.limit()
@@ -93,7 +93,7 @@ func (r *Report) limit() {
 		return
 	}
 	slices.SortFunc(r.Entries, func(a, b Entry) int { return cmp.Compare(b.Used, a.Used) })
-	merged := map[Path]live.Volume{}
+	merged := map[Path]telemetry.Volume{}
 	for _, e := range r.Entries[maxEntries:] {
 		port := Path{Target: e.Target, Reply: e.Reply, Scheduled: e.Scheduled}
 		merged[port] = merged[port].Plus(e.Volume)

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/live"
-	"github.com/lvs-operator/lvs-operator/internal/live/export"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry/export"
 )
 
 // BaselinesName is the name of a Source's own file.
@@ -29,7 +29,7 @@ type Source struct {
 }
 
 // Measure implements export.Source.
-func (s *Source) Measure(ctx context.Context, ports []live.Port) error {
+func (s *Source) Measure(ctx context.Context, ports []telemetry.Port) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	measureErr := s.Source.Measure(ctx, ports)
@@ -46,7 +46,7 @@ func (s *Source) Measure(ctx context.Context, ports []live.Port) error {
 	byVIP := map[netip.Addr][]Entry{}
 	for _, e := range report.Entries {
 		if time.Since(report.Time) > rateWindow {
-			e.Rate = live.Rate{} // The agent has stopped.
+			e.Rate = telemetry.Rate{} // The agent has stopped.
 		}
 		byVIP[e.Target.VIP] = append(byVIP[e.Target.VIP], e)
 	}
@@ -57,7 +57,7 @@ func (s *Source) Measure(ctx context.Context, ports []live.Port) error {
 	return errors.Join(measureErr, Write(file, s.baselines))
 }
 
-func (s *Source) addTo(port *live.Port, entries []Entry) {
+func (s *Source) addTo(port *telemetry.Port, entries []Entry) {
 	director := s.OwnDir != s.AgentDir
 	var total sum
 	servers := make([]sum, len(port.Servers))
@@ -78,20 +78,20 @@ func (s *Source) addTo(port *live.Port, entries []Entry) {
 	}
 }
 
-func (s *Source) apply(series string, traffic *live.Traffic, hits sum) {
+func (s *Source) apply(series string, traffic *telemetry.Traffic, hits sum) {
 	if traffic != nil && hits != (sum{}) {
 		s.baselines[series] = s.baselines[series].apply(traffic, hits, time.Now())
 	}
 }
 
-func covers(port *live.Port, target live.Target) bool {
-	return port.Target == target || slices.ContainsFunc(port.Ranges, func(r live.PortRange) bool {
+func covers(port *telemetry.Port, target telemetry.Target) bool {
+	return port.Target == target || slices.ContainsFunc(port.Ranges, func(r telemetry.PortRange) bool {
 		return r.Protocol == target.Protocol && r.First <= target.Port && target.Port <= r.Last
 	})
 }
 
 // receiversOf returns the indexes of an entry's servers. There are several if they share a MAC address.
-func receiversOf(port *live.Port, e Entry, director bool) (indexes []int) {
+func receiversOf(port *telemetry.Port, e Entry, director bool) (indexes []int) {
 	for i := range port.Servers {
 		server := &port.Servers[i]
 		matches := server.Is(e.Server)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/flowcache"
 	"github.com/lvs-operator/lvs-operator/internal/flowcache/hits"
-	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // The types and constants in this file mirror bpf/maps.h.
@@ -68,7 +68,7 @@ type pathKey struct {
 }
 
 func (k pathKey) path() hits.Path {
-	target := live.Target{VIP: netip.AddrFrom16(k.VIP).Unmap(), Port: k.Port.number(), Protocol: netstate.Protocol(k.Protocol).String()}
+	target := telemetry.Target{VIP: netip.AddrFrom16(k.VIP).Unmap(), Port: k.Port.number(), Protocol: netstate.Protocol(k.Protocol).String()}
 	if k.Flags&flagTranslated == 0 {
 		return hits.Path{Target: target, MAC: net.HardwareAddr(k.Server[:6]).String(), Scheduled: true}
 	}

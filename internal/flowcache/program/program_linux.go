@@ -14,7 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/flowcache"
 	"github.com/lvs-operator/lvs-operator/internal/flowcache/hits"
 	"github.com/lvs-operator/lvs-operator/internal/flowcache/tcfilter"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 //go:embed bpf/cache.o
@@ -130,16 +130,16 @@ const maxIdleReadings = 30
 
 // reading is the last value of a counter, and how often it was unchanged.
 type reading struct {
-	volume live.Volume
+	volume telemetry.Volume
 	idle   int
 }
 
 // Hits returns the traffic since the previous call. Path.Scheduled is false for flows that IPVS translates.
-func (c *Cache) Hits() (map[hits.Path]live.Volume, error) {
-	added := map[hits.Path]live.Volume{}
+func (c *Cache) Hits() (map[hits.Path]telemetry.Volume, error) {
+	added := map[hits.Path]telemetry.Volume{}
 	readings := map[pathKey]reading{}
 	var key pathKey
-	var perCPU []live.Volume
+	var perCPU []telemetry.Volume
 	all := c.objects.Totals.Iterate()
 	for all.Next(&key, &perCPU) {
 		var now reading

@@ -12,7 +12,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/flowcache"
 	"github.com/lvs-operator/lvs-operator/internal/flowcache/hits"
-	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // maxNextHops bounds the addresses that are recorded for one MAC address.
@@ -23,7 +23,7 @@ type counters struct {
 	file   string
 	report hits.Report
 	// nat has the Service.NAT of each existing service.
-	nat map[live.Target]bool
+	nat map[telemetry.Target]bool
 	// loopMAC is the address of netstate.OwnPodsEnd, if the node has it.
 	loopMAC string
 }
@@ -37,7 +37,7 @@ func (c *counters) restore() error {
 
 // setServices drops the hits of all other services.
 func (c *counters) setServices(services map[flowcache.Service]bool) error {
-	c.nat = map[live.Target]bool{}
+	c.nat = map[telemetry.Target]bool{}
 	for service := range services {
 		c.nat[service.Target()] = service.NAT
 	}
@@ -66,8 +66,8 @@ func (c *counters) setDevices(devices []int) error {
 }
 
 // add records new hits. Its cost does not depend on the number of services. addresses are the node's own.
-func (c *counters) add(ctx context.Context, added map[hits.Path]live.Volume, addresses []netip.Prefix) error {
-	byPath := map[hits.Path]live.Volume{}
+func (c *counters) add(ctx context.Context, added map[hits.Path]telemetry.Volume, addresses []netip.Prefix) error {
+	byPath := map[hits.Path]telemetry.Volume{}
 	for path, volume := range added {
 		if nat, exists := c.nat[path.Target]; exists {
 			path.Scheduled = path.Scheduled || nat

@@ -7,8 +7,8 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/flowcache"
 	"github.com/lvs-operator/lvs-operator/internal/flowcache/hits"
-	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 func TestCollectingDoesNotGrowWithServices(t *testing.T) {
@@ -18,7 +18,7 @@ func TestCollectingDoesNotGrowWithServices(t *testing.T) {
 			services[flowcache.Service{Ports: netstate.PortRange{First: port}}] = true
 		}
 		c := counters{file: filepath.Join(t.TempDir(), hits.FileName)}
-		added := map[hits.Path]live.Volume{{Target: flowcache.Service{}.Target()}: {Packets: 1}}
+		added := map[hits.Path]telemetry.Volume{{Target: flowcache.Service{}.Target()}: {Packets: 1}}
 		err := c.setServices(services)
 		result := testing.AllocsPerRun(5, func() { err = errors.Join(err, c.add(t.Context(), added, nil)) })
 		if err != nil || len(c.report.Entries) != 1 {

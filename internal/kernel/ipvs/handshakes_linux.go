@@ -12,8 +12,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 const (
@@ -28,7 +28,7 @@ const (
 // server's reply.
 func (t *Table) Handshakes(
 	ctx context.Context, service netstate.ServiceKey, match func(client netip.Addr) bool,
-) (counts map[netip.Addr]live.Handshakes, err error) {
+) (counts map[netip.Addr]telemetry.Handshakes, err error) {
 	err = t.ns.Run(ctx, func() error {
 		table, err := os.Open(procConnections)
 		if err != nil {
@@ -43,10 +43,10 @@ func (t *Table) Handshakes(
 	return counts, nil
 }
 
-func countHandshakes(table io.Reader, service netstate.ServiceKey, match func(netip.Addr) bool) (map[netip.Addr]live.Handshakes, error) {
+func countHandshakes(table io.Reader, service netstate.ServiceKey, match func(netip.Addr) bool) (map[netip.Addr]telemetry.Handshakes, error) {
 	// The columns that ip_vs_conn_seq_show prints.
 	const protocol, client, clientPort, vip, port, destination, state = 0, 1, 2, 3, 4, 5, 7
-	counts, wantPort := map[netip.Addr]live.Handshakes{}, fmt.Sprintf("%04X", service.Port)
+	counts, wantPort := map[netip.Addr]telemetry.Handshakes{}, fmt.Sprintf("%04X", service.Port)
 	lines := bufio.NewScanner(table)
 	for n := 0; n < maxSampledConnections && lines.Scan(); n++ {
 		c := strings.Fields(lines.Text())

@@ -11,8 +11,8 @@ import (
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // Commands and attributes for statistics (linux/ip_vs.h). moby/ipvs reads only the older
@@ -39,7 +39,7 @@ const (
 // Statistics reads the counters of the services that exist. The kernel updates them every 2 s. With
 // an error it returns those read so far. It uses a socket of its own, so that a change of the table
 // waits for one request at most.
-func (t *Table) Statistics(ctx context.Context, keys []netstate.ServiceKey) (map[netstate.ServiceKey]live.Statistics, error) {
+func (t *Table) Statistics(ctx context.Context, keys []netstate.ServiceKey) (map[netstate.ServiceKey]telemetry.Statistics, error) {
 	family, err := t.conn.lookUp()
 	if errors.Is(err, ErrNoIPVS) {
 		return nil, nil
@@ -52,7 +52,7 @@ func (t *Table) Statistics(ctx context.Context, keys []netstate.ServiceKey) (map
 		return nil, fmt.Errorf("opening netlink: %w", err)
 	}
 	defer conn.Close() //nolint:errcheck // the socket changes nothing
-	all := make(map[netstate.ServiceKey]live.Statistics, len(keys))
+	all := make(map[netstate.ServiceKey]telemetry.Statistics, len(keys))
 	for _, key := range keys {
 		if err := errors.Join(ctx.Err(), conn.SetDeadline(time.Now().Add(t.ns.Timeout))); err != nil {
 			return all, err
@@ -72,8 +72,8 @@ func (t *Table) Statistics(ctx context.Context, keys []netstate.ServiceKey) (map
 	return all, nil
 }
 
-func readStatistics(conn *netlink.Conn, family uint16, query command) (live.Statistics, error) {
-	found := live.Statistics{Destinations: map[netip.AddrPort]live.Traffic{}}
+func readStatistics(conn *netlink.Conn, family uint16, query command) (telemetry.Statistics, error) {
+	found := telemetry.Statistics{Destinations: map[netip.AddrPort]telemetry.Traffic{}}
 	for number, flags := range map[byte]netlink.HeaderFlags{cmdGetService: netlink.Request, cmdGetDest: netlink.Request | netlink.Dump} {
 		replies, err := conn.Execute(netlink.Message{
 			Header: netlink.Header{Type: netlink.HeaderType(family), Flags: flags},
@@ -94,7 +94,7 @@ func readStatistics(conn *netlink.Conn, family uint16, query command) (live.Stat
 }
 
 // decodeStatistics adds a message about a service or a destination to found.
-func decodeStatistics(message []byte, family uint16, found *live.Statistics) error {
+func decodeStatistics(message []byte, family uint16, found *telemetry.Statistics) error {
 	outer, err := netlink.NewAttributeDecoder(message[min(len(message), genlHeaderLength):])
 	if err != nil {
 		return err
@@ -117,11 +117,11 @@ func decodeStatistics(message []byte, family uint16, found *live.Statistics) err
 	return outer.Err()
 }
 
-func decodeDestination(attributes *netlink.AttributeDecoder, family uint16) (netip.AddrPort, live.Traffic) {
+func decodeDestination(attributes *netlink.AttributeDecoder, family uint16) (netip.AddrPort, telemetry.Traffic) {
 	var (
 		raw     [16]byte
 		port    [2]byte
-		traffic live.Traffic
+		traffic telemetry.Traffic
 	)
 	for attributes.Next() {
 		switch attributes.Type() {
@@ -145,10 +145,10 @@ func decodeDestination(attributes *netlink.AttributeDecoder, family uint16) (net
 }
 
 // decodeCounters sets Sent only if there are replies, which only NAT passes through IPVS.
-func decodeCounters(to *live.Traffic) func(*netlink.AttributeDecoder) error {
+func decodeCounters(to *telemetry.Traffic) func(*netlink.AttributeDecoder) error {
 	return func(attributes *netlink.AttributeDecoder) error {
-		to.Rate = &live.Rate{}
-		var sent live.Volume
+		to.Rate = &telemetry.Rate{}
+		var sent telemetry.Volume
 		for attributes.Next() {
 			switch attributes.Type() {
 			case statsConnections:

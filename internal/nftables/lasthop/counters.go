@@ -9,9 +9,9 @@ import (
 
 	"github.com/google/nftables"
 
-	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 const (
@@ -89,12 +89,12 @@ func (c Counters) setFamily(f nft.Family, singles, ranges []nftables.SetElement)
 }
 
 // Read returns the counters of all destinations, without their open connections.
-func (c Counters) Read() (map[netstate.DestinationKey]live.Traffic, error) {
+func (c Counters) Read() (map[netstate.DestinationKey]telemetry.Traffic, error) {
 	conn, err := nft.Namespace(c).Connect()
 	if err != nil {
 		return nil, err
 	}
-	all := map[netstate.DestinationKey]live.Traffic{}
+	all := map[netstate.DestinationKey]telemetry.Traffic{}
 	for _, f := range nft.Families {
 		if !nft.HasSet(conn, counterSet(f, sentSet)) {
 			continue
@@ -108,24 +108,24 @@ func (c Counters) Read() (map[netstate.DestinationKey]live.Traffic, error) {
 		for key, first := range connections {
 			// A dump can skip elements during a change. A 0 in their place would look like a reset.
 			if in, out := received[key], sent[key]; in != nil && out != nil {
-				all[key] = live.Traffic{Connections: first.Packets, Received: *in, Sent: out}
+				all[key] = telemetry.Traffic{Connections: first.Packets, Received: *in, Sent: out}
 			}
 		}
 	}
 	return all, nil
 }
 
-func readVolumes(conn *nftables.Conn, f nft.Family, set string) (map[netstate.DestinationKey]*live.Volume, error) {
+func readVolumes(conn *nftables.Conn, f nft.Family, set string) (map[netstate.DestinationKey]*telemetry.Volume, error) {
 	elements, err := conn.GetSetElements(counterSet(f, set))
 	if ranges := rangeSet(counterSet(f, set)); err == nil && nft.HasSet(conn, ranges) {
 		var more []nftables.SetElement
 		more, err = conn.GetSetElements(ranges)
 		elements = append(elements, more...)
 	}
-	volumes := make(map[netstate.DestinationKey]*live.Volume, len(elements))
+	volumes := make(map[netstate.DestinationKey]*telemetry.Volume, len(elements))
 	for _, e := range elements {
 		if key, ok := parseCounterKey(f, e.Key); ok && e.Counter != nil {
-			volumes[key] = &live.Volume{Packets: e.Counter.Packets, Bytes: e.Counter.Bytes}
+			volumes[key] = &telemetry.Volume{Packets: e.Counter.Packets, Bytes: e.Counter.Bytes}
 		}
 	}
 	return volumes, err

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 const (
@@ -32,7 +32,7 @@ const (
 type Kernel interface {
 	// Set makes the kernel count exactly these destinations, and keeps their existing counters.
 	Set([]netstate.DestinationKey, netstate.ServicePorts) error
-	Read() (map[netstate.DestinationKey]live.Traffic, error)
+	Read() (map[netstate.DestinationKey]telemetry.Traffic, error)
 	// Connections reads the whole conntrack table.
 	Connections(netstate.ServicePorts) (map[netstate.DestinationKey]netstate.Connections, error)
 }
@@ -103,32 +103,32 @@ func rangesOf(endpoints map[netstate.DestinationKey]nodeplan.Endpoint) netstate.
 func sorted(endpoints map[netstate.DestinationKey]nodeplan.Endpoint) []netstate.DestinationKey {
 	return slices.SortedFunc(maps.Keys(endpoints), func(a, b netstate.DestinationKey) int {
 		if a.Service != b.Service {
-			return live.TargetOf(a.Service).Compare(live.TargetOf(b.Service))
+			return telemetry.TargetOf(a.Service).Compare(telemetry.TargetOf(b.Service))
 		}
 		return a.Addr.Compare(b.Addr)
 	})
 }
 
 // Ports implements export.Source.
-func (m *Meter) Ports(vip netip.Addr) (ports []live.Port) {
+func (m *Meter) Ports(vip netip.Addr) (ports []telemetry.Port) {
 	endpoints := *m.endpoints.Load()
 	for _, key := range sorted(endpoints) {
-		target, e := live.TargetOf(key.Service), endpoints[key]
+		target, e := telemetry.TargetOf(key.Service), endpoints[key]
 		if vip.IsValid() && vip != target.VIP {
 			continue
 		}
 		if len(ports) == 0 || ports[len(ports)-1].Target != target {
-			owner := live.Owner{Namespace: e.VirtualServer.Namespace, VirtualServer: e.VirtualServer.Name, Service: e.Service}
-			ports = append(ports, live.Port{Target: target, Owner: owner})
+			owner := telemetry.Owner{Namespace: e.VirtualServer.Namespace, VirtualServer: e.VirtualServer.Name, Service: e.Service}
+			ports = append(ports, telemetry.Port{Target: target, Owner: owner})
 		}
 		port := &ports[len(ports)-1]
-		port.Servers = append(port.Servers, live.Server{Kind: live.RealServer, Address: netip.AddrPortFrom(key.Addr, key.Port), Pod: e.Pod})
+		port.Servers = append(port.Servers, telemetry.Server{Kind: telemetry.RealServer, Address: netip.AddrPortFrom(key.Addr, key.Port), Pod: e.Pod})
 	}
 	return ports
 }
 
 // Measure implements export.Source.
-func (m *Meter) Measure(ctx context.Context, ports []live.Port) error {
+func (m *Meter) Measure(ctx context.Context, ports []telemetry.Port) error {
 	if len(ports) == 0 {
 		return nil
 	}
@@ -155,17 +155,19 @@ func (m *Meter) Measure(ctx context.Context, ports []live.Port) error {
 }
 
 // Probe implements export.Source. It connects to the pods' own addresses.
-func (m *Meter) Probe(ctx context.Context, port live.Port) (live.Probe, error) {
-	result := live.Probe{ForwardingDisabled: !m.forwards(port.VIP)}
+func (m *Meter) Probe(ctx context.Context, port telemetry.Port) (telemetry.Probe, error) {
+	result := telemetry.Probe{ForwardingDisabled: !m.forwards(port.VIP)}
 	// A pod need not listen on any particular port of a range.
 	if _, isRange := rangesOf(*m.endpoints.Load())[port.Key()]; isRange || !port.IsTCP() {
 		return result, nil
 	}
-	result.Servers = make([]live.ServerProbe, min(len(port.Servers), live.MaxProbedServers))
+	result.Servers = make([]telemetry.ServerProbe, min(len(port.Servers), telemetry.MaxProbedServers))
 	var wg sync.WaitGroup
 	for i := range result.Servers {
 		address := port.Servers[i].Address
-		wg.Go(func() { result.Servers[i] = live.ServerProbe{Address: address, Direct: live.Connect(ctx, address)} })
+		wg.Go(func() {
+			result.Servers[i] = telemetry.ServerProbe{Address: address, Direct: telemetry.Connect(ctx, address)}
+		})
 	}
 	wg.Wait()
 	return result, ctx.Err()

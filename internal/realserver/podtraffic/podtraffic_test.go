@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // slowKernel needs a second to read conntrack.
@@ -24,7 +24,7 @@ func (k *slowKernel) Set(keys []netstate.DestinationKey, _ netstate.ServicePorts
 	return nil
 }
 
-func (*slowKernel) Read() (map[netstate.DestinationKey]live.Traffic, error) { return nil, nil }
+func (*slowKernel) Read() (map[netstate.DestinationKey]telemetry.Traffic, error) { return nil, nil }
 
 func (k *slowKernel) Connections(netstate.ServicePorts) (map[netstate.DestinationKey]netstate.Connections, error) {
 	k.dumps++

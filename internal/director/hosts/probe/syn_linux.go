@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
 )
 
 // deliveryTimeout is for one round trip within a site.
@@ -100,7 +100,7 @@ func sendWithoutSource(fd int, to netip.AddrPort) error {
 	source := netip.AddrFrom4(name.(*unix.SockaddrInet4).Addr)
 	from := netip.AddrPortFrom(source, firstDynamicPort+rand.N[uint16](dynamicPorts))
 	// An empty IP_PKTINFO removes the socket's source address from the route lookup.
-	return unix.Sendmsg(fd, reachability.SYN(from, to), unix.PktInfo4(&unix.Inet4Pktinfo{}), nil, 0)
+	return unix.Sendmsg(fd, vipprobe.SYN(from, to), unix.PktInfo4(&unix.Inet4Pktinfo{}), nil, 0)
 }
 
 // await waits at most deliveryTimeout for a poll event, and returns the socket's pending error.

@@ -1,0 +1,334 @@
+// Package pipeline takes the plan of each VIP from the planner to the kernel. A new VIP first passes
+// the address check. Its node routes and health checks are then set up, and the worker programs it.
+// A removal first passes the guard against mass removals. Start with Manager.Program.
+package pipeline
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
+	"github.com/lvs-operator/lvs-operator/internal/director/arppolicy"
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+	"github.com/lvs-operator/lvs-operator/internal/programmer"
+)
+
+// Kernel programs VIPs and the routes that they need.
+type Kernel interface {
+	programmer.Kernel
+	RoutesKernel
+}
+
+// Config configures a Manager. Its callbacks must not block.
+type Config struct {
+	// Node and NodeOf are those of arppolicy.AddressCheckConfig.
+	Node     string
+	NodeOf   func(ethernet.MAC) string
+	Kernel   Kernel
+	Checkers map[health.Type]health.Checker
+	// ListDesired lists the desired VIPs from the API server, bypassing caches.
+	ListDesired func(context.Context) (map[netstate.Key]struct{}, error)
+	// PeerHealth returns the leader's health results for a plan.
+	PeerHealth func(plan.Desired) programmer.PeerStatuses
+	// Changed is called when the outcome of a VIP has changed.
+	Changed func(netstate.Key)
+	// LinksChanged is called when a plan reaches its real servers through other interfaces.
+	LinksChanged func()
+	// Persist is called when a plan has been added, changed or removed.
+	Persist func()
+	Metrics *programmer.Metrics
+	Log     *slog.Logger
+}
+
+// source is where the complete set of plans came from.
+type source int
+
+const (
+	incomplete source = iota
+	fromCheckpoint
+	fromAPI
+)
+
+// Manager owns the plans of a director. It outlives pool memberships, as the kernel's state does.
+type Manager struct {
+	Worker    *programmer.Worker
+	Health    *health.Scheduler
+	Addresses *arppolicy.AddressCheck
+	// Replanned collects the VIPs whose plans were added, changed or removed.
+	Replanned wakeup.Set[netstate.Key]
+
+	cfg      Config
+	removals *removals
+	routes   *nodeRoutes
+	// pruning is read-locked while a plan has its routes but has not reached the worker. It precedes mu.
+	pruning sync.RWMutex
+
+	// mu is taken after the lock of Addresses, and before those of Worker and Health. No callback
+	// runs under it.
+	mu sync.Mutex
+	// pool is empty while the director is in none.
+	pool   string
+	source source
+	// checkpointed holds the VIPs of the checkpoint that was found at startup.
+	checkpointed map[netstate.Key]bool
+}
+
+// New returns a Manager that ignores plans until SetPool is called.
+func New(cfg Config) *Manager {
+	m := &Manager{cfg: cfg, routes: &nodeRoutes{kernel: cfg.Kernel, log: cfg.Log}}
+	m.Health = health.NewScheduler(health.Options{
+		Checkers: cfg.Checkers,
+		OnChange: func(owner string) {
+			vip, held := strings.CutPrefix(owner, heldPrefix)
+			switch addr, err := netip.ParseAddr(vip); {
+			case err != nil:
+			case held:
+				cfg.Changed(netstate.Key{Addr: addr})
+			default:
+				m.Worker.Enqueue(netstate.Key{Addr: addr})
+			}
+		},
+	})
+	m.Worker = programmer.New(cfg.Kernel, m.healthStatus, cfg.Changed, cfg.Metrics, cfg.Log)
+	m.Worker.SetReportedWeights(func(p health.Probe) health.Feedback { return m.Health.Report(p).Feedback })
+	m.Worker.SetUnconfirmed(func(p health.Probe) bool { return m.Health.Report(p).Unconfirmed })
+	m.Worker.SetPeerHealth(cfg.PeerHealth)
+	m.Addresses = arppolicy.NewAddressCheck(arppolicy.AddressCheckConfig{
+		Exempt: m.inUse, Release: m.apply, Hold: m.hold, Node: cfg.Node, NodeOf: cfg.NodeOf, Changed: cfg.Changed, Log: cfg.Log,
+	})
+	m.removals = newRemovals(cfg.ListDesired, m.Worker.Store.Managed, m.withdraw, cfg.Log)
+	return m
+}
+
+func (m *Manager) healthStatus(p health.Probe) health.Status { return m.Health.Report(p).Status }
+
+// Run programs the kernel until ctx ends.
+func (m *Manager) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	wg.Go(func() { m.removals.run(ctx) })
+	m.Worker.Run(ctx)
+	wg.Wait()
+}
+
+// SetPool sets the pool that plans belong to; "" means none. It does not touch the kernel.
+func (m *Manager) SetPool(pool string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if pool == "" || m.pool != "" && m.pool != pool {
+		m.source, m.checkpointed = incomplete, nil
+	}
+	m.pool = pool
+}
+
+// Exempt exempts the VIPs of a checkpoint from the address check.
+func (m *Manager) Exempt(keys []checkpoint.Key) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.checkpointed = map[netstate.Key]bool{}
+	for _, key := range keys {
+		m.checkpointed[key.Key] = true
+	}
+}
+
+// Program applies the desired state of one VIP. It does nothing until the director has joined a
+// pool. A new VIP waits until its address is known to be free.
+func (m *Manager) Program(desired plan.Desired) {
+	m.removals.cancel(desired.Key)
+	m.Addresses.Submit(desired)
+}
+
+// inUse reports whether a VIP is in the kernel or the checkpoint. Without a pool every VIP counts,
+// so that apply discards its plan.
+func (m *Manager) inUse(key netstate.Key) bool {
+	if _, ok := m.Worker.Store.Outcome(key); ok {
+		return true
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.pool == "" || m.checkpointed[key]
+}
+
+func (m *Manager) apply(desired plan.Desired) {
+	m.pruning.RLock()
+	defer m.pruning.RUnlock()
+	m.routes.add(desired.Nodes)
+	m.mu.Lock()
+	before, _ := m.Worker.Store.Plan(desired.Key)
+	if m.pool != "" {
+		m.Health.SetForNamespaces(desired.Key.String(), probes(desired))
+		m.Worker.Program(desired)
+		m.Replanned.Add(desired.Key)
+	}
+	m.stopHeldChecks(desired.Key)
+	m.mu.Unlock()
+	if !slices.Equal(before.Links, desired.Links) {
+		m.cfg.LinksChanged()
+	}
+	m.cfg.Persist()
+}
+
+// Restore applies the plans of a checkpoint in place of the API server's.
+func (m *Manager) Restore(keys []checkpoint.Key) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, key := range keys {
+		desired := key.Plan()
+		m.routes.add(desired.Nodes)
+		if m.Worker.Restore(desired) {
+			m.Replanned.Add(key.Key)
+			m.Health.SetForNamespaces(key.Key.String(), probes(desired))
+		}
+	}
+	m.source = fromCheckpoint
+}
+
+// probes maps each probe of a plan to the namespace whose budget it uses.
+func probes(desired plan.Desired) map[health.Probe]string {
+	all := map[health.Probe]string{}
+	for destination, checks := range desired.Checks {
+		for _, check := range checks {
+			all[check.Probe] = desired.Owners[destination.Service].Namespace
+		}
+	}
+	return all
+}
+
+// Remove reports that no VirtualServer uses a VIP any longer. The VIP is withdrawn once the guard
+// against mass removals allows it.
+func (m *Manager) Remove(key netstate.Key) {
+	m.Addresses.Drop(key)
+	m.stopHeldChecks(key)
+	m.removals.request(key)
+}
+
+func (m *Manager) withdraw(key netstate.Key) {
+	m.Worker.Leave(key)
+	m.Replanned.Add(key)
+	m.Health.SetFor(key.String(), nil)
+	m.cfg.Persist()
+}
+
+// Confirm records that the API server has delivered every plan of the pool. Call Adopt afterward.
+func (m *Manager) Confirm() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.source = fromAPI
+}
+
+// Adopt registers VIPs that were found in the kernel. Once all plans are confirmed, it requests the
+// removal of every adopted VIP that has no plan.
+func (m *Manager) Adopt(keys []netstate.Key) {
+	m.Worker.Adopt(keys)
+	m.mu.Lock()
+	confirmed := m.source == fromAPI
+	m.mu.Unlock()
+	if confirmed {
+		for _, key := range m.Worker.Store.Adopted() {
+			m.removals.request(key)
+		}
+	}
+}
+
+// Reset discards all plans, health checks and pending removals. It does not touch the kernel.
+func (m *Manager) Reset() {
+	m.removals.reset()
+	held := m.Addresses.Keys()
+	m.Addresses.Reset()
+	for _, key := range held {
+		m.stopHeldChecks(key)
+	}
+	for _, key := range m.Worker.Forget() {
+		m.Health.SetFor(key.String(), nil)
+	}
+}
+
+// PruneRoutes deletes the node routes that no plan needs.
+func (m *Manager) PruneRoutes(ctx context.Context) {
+	m.pruning.Lock()
+	defer m.pruning.Unlock()
+	m.routes.replace(ctx, m.Worker.Store.Nodes())
+}
+
+func (m *Manager) sourceOf(pool string) source {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.pool != pool {
+		return incomplete
+	}
+	return m.source
+}
+
+// Planned reports whether all plans of a pool are known, from the API server or the checkpoint.
+func (m *Manager) Planned(pool string) bool { return m.sourceOf(pool) != incomplete }
+
+// Settled reports whether the plans cover every real server that still receives traffic: all are
+// confirmed, and no server is draining.
+func (m *Manager) Settled(pool string) bool {
+	return m.sourceOf(pool) == fromAPI && !m.Worker.Store.Leaving()
+}
+
+// bulkSize is the number of new VIPs in progress that indicates a bulk change. It is small because
+// a loaded director receives only a few objects from its watch at a time.
+const bulkSize = 8
+
+// Busy reports whether many VIPs are waiting for the address check or the kernel.
+func (m *Manager) Busy() bool {
+	return m.Worker.Busy() || m.Worker.Store.Pending() >= bulkSize || m.Addresses.Backlog(bulkSize)
+}
+
+// Keys lists the VIPs that are planned, held back or adopted, and are not being withdrawn.
+func (m *Manager) Keys() []netstate.Key {
+	return append(m.Worker.Store.Managed(), m.Addresses.Keys()...)
+}
+
+// IsVIP reports whether the director itself put an address on the node.
+func (m *Manager) IsVIP(addr netip.Addr) bool {
+	_, ok := m.Worker.Store.Outcome(netstate.Key{Addr: addr})
+	return ok
+}
+
+// Outcome returns the result of the last attempt to program a VIP. Its error is an
+// arppolicy.AddressClaimed if another host owns the address.
+func (m *Manager) Outcome(key netstate.Key) (programmer.Outcome, bool) {
+	if _, err := m.Addresses.Claimed(key); err != nil {
+		return programmer.Outcome{Err: err}, true
+	}
+	return m.Worker.Store.Outcome(key)
+}
+
+// Plan returns the latest plan of a VIP that is programmed, or held back because another host owns
+// the address.
+func (m *Manager) Plan(key netstate.Key) (plan.Desired, bool) {
+	if desired, err := m.Addresses.Claimed(key); err != nil {
+		return desired, true
+	}
+	return m.Worker.Store.Plan(key)
+}
+
+// HealthPending reports whether a real server that is not in the kernel yet awaits its first health
+// result. With an ordered scheduler such a server is in the kernel at weight 0.
+func (m *Manager) HealthPending() bool {
+	for _, desired := range m.Worker.Store.Plans() {
+		outcome, _ := m.Worker.Store.Outcome(desired.Key)
+		desired, current := desired.ExpandPods(netstate.Observation{State: outcome.State}, func(key netstate.DestinationKey) bool {
+			status, _ := desired.CombinedHealth(key, m.healthStatus)
+			return status == health.Up
+		})
+		for key := range desired.State.Destinations {
+			destination, present := current.Destinations[key]
+			present = present && (destination.Weight > 0 || !desired.State.Services[key.Service].Ordered())
+			if status, _ := desired.CombinedHealth(key, m.healthStatus); status == health.Unknown && !present {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,270 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
+)
+
+// DefaultMaxSeries is enough for about 500 ports with four checked servers each.
+const DefaultMaxSeries = 20000
+
+// seriesPerPort is the most series that series.port sends.
+const seriesPerPort = 6
+
+func describe(name, help string, labels ...string) *prometheus.Desc {
+	return prometheus.NewDesc(name, help, append([]string{"namespace", "virtualserver", "service", "vip", "port", "protocol"}, labels...), nil)
+}
+
+func describeServer(name, help string, labels ...string) *prometheus.Desc {
+	return describe(name, help, append([]string{"server", "pod"}, labels...)...)
+}
+
+var (
+	portConnections = describe("lvs_virtualserver_connections_total", "Connections that this director scheduled.")
+	portPackets     = describe("lvs_virtualserver_received_packets_total", "Packets from clients that this director forwarded.")
+	portCached      = describe("lvs_virtualserver_cached_packets_total", "The part of the received packets that the flow cache forwarded.")
+	portDropped     = describe("lvs_virtualserver_dropped_connections_total", "Attempts that exceeded the connectionLimit.")
+	portBytes       = describe("lvs_virtualserver_received_bytes_total", "Bytes from clients that this director forwarded.")
+	portActive      = describe("lvs_virtualserver_active_connections", "Established connections. Only the active director reports them.")
+	portServers     = describe("lvs_virtualserver_ready_servers", "Real servers that get new connections. Only the active director reports them.")
+	portQuorum      = describe("lvs_virtualserver_quorum_lost", "1 while the healthy weight is below the quorum. Only the active director reports it.")
+
+	serverConnections = describeServer("lvs_server_connections_total", "Connections forwarded to the real server.")
+	serverPackets     = describeServer("lvs_server_received_packets_total", "Packets forwarded to the real server.")
+	serverCached      = describeServer("lvs_server_cached_packets_total", "The part of the received packets that the flow cache forwarded.")
+	serverBytes       = describeServer("lvs_server_received_bytes_total", "Bytes forwarded to the real server.")
+	serverSentPackets = describeServer("lvs_server_sent_packets_total", "Packets in the server's replies. Absent with DR and TUN.")
+	serverSentBytes   = describeServer("lvs_server_sent_bytes_total", "Bytes in the server's replies. Absent with DR and TUN.")
+	serverActive      = describeServer("lvs_server_active_connections", "Established connections of the real server.")
+	serverState       = describeServer("lvs_server_state", "1 for the real server's current state on the active director.", "state")
+	serverWeight      = describeServer("lvs_server_weight", "The real server's weight in the active director's kernel.")
+	checkDuration     = describeServer("lvs_server_check_duration_seconds", "Duration of this director's last attempt of the health check.", "check")
+	checkFailures     = describeServer("lvs_server_check_failures_total", "This director's failed attempts of the health check.", "check")
+
+	entries = prometheus.NewDesc("lvs_director_ipvs_entries", "IPVS connection entries of the exported ports, in any state.", nil, nil)
+	buckets = prometheus.NewDesc("lvs_director_ipvs_buckets", "The largest size of the IPVS hash table.", nil, nil)
+
+	omittedPorts = prometheus.NewDesc("lvs_metrics_omitted_ports",
+		"Ports that lack some or all of their series because of the series limit, or during startup.", nil, nil)
+	readFailed = prometheus.NewDesc("lvs_metrics_read_failed",
+		"1 if this scrape could not read all traffic counters from the kernel.", nil, nil)
+)
+
+// Director lets a scrape limit its work, and leave the CPU and the kernel's lock to the director's own.
+type Director interface {
+	// VIPs returns the sorted VIPs and the number of all their ports, without describing any server.
+	VIPs() (vips []netip.Addr, ports int)
+	// Starting reports whether the director is still programming the VIPs that it needs to become a candidate.
+	Starting() bool
+	// AwaitAnnouncements blocks while VIPs wait for their first announcement, or until the context ends.
+	AwaitAnnouncements(context.Context)
+}
+
+// Collector exports the ports of a Source. It passes the kernel's counters on unchanged, so a restart
+// of the process does not affect them. Standby directors omit the gauges that describe the whole
+// pool, so that a sum over all directors and agents counts everything once.
+type Collector struct {
+	Source Source
+	// Director is nil if Source is an agent, which reports only the traffic of pods.
+	Director Director
+	// Buckets returns the size of the IPVS hash table. It is nil for an agent.
+	Buckets func(context.Context) (int, error)
+	// MaxSeries limits the series of ports, servers and checks. 0 disables them.
+	MaxSeries int
+	Log       *slog.Logger
+
+	// turn keeps concurrent scrapes from occupying more than one CPU.
+	turn     chan struct{}
+	makeTurn sync.Once
+}
+
+// Describe implements prometheus.Collector. It sends nothing, which spares each scrape the
+// comparison of every series with its descriptor.
+func (c *Collector) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (c *Collector) Collect(out chan<- prometheus.Metric) {
+	if c.MaxSeries == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	defer cancel()
+	c.makeTurn.Do(func() { c.turn = make(chan struct{}, 1) })
+	select {
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
+	case <-ctx.Done():
+		// Waiting scrapes would fill the server's slots, and it would then refuse all metrics.
+		c.Log.Warn("Failed to read the traffic counters", "error", "an earlier scrape is still running")
+		series{out: out}.gauge(omittedPorts, 0) // The alert adds both series.
+		series{out: out}.flag(readFailed, true)
+		return
+	}
+	agent, budget := c.Director == nil, c.MaxSeries
+	ports, omitted, err := c.read(ctx)
+	if !agent {
+		budget -= len(ports) * seriesPerPort
+	}
+	if err != nil {
+		c.Log.Warn("Failed to read the traffic counters", "error", err)
+	}
+	for i := range ports {
+		port := &ports[i]
+		to := series{out: out, labels: []string{
+			port.Namespace, port.VirtualServer, port.Service, port.VIP.String(), strconv.Itoa(int(port.Port)), port.Protocol,
+		}}
+		to.port(port)
+		if t := port.Traffic; t != nil && t.Cached != nil && budget > 0 {
+			budget--
+			to.counter(portCached, t.Cached.Packets)
+		}
+		if port.Dropped != nil && budget > 0 {
+			budget--
+			to.counter(portDropped, *port.Dropped)
+		}
+		needed := 0
+		series{count: &needed}.servers(port, agent)
+		if needed <= budget {
+			budget, omitted = budget-needed, omitted-1
+			to.servers(port, agent)
+		}
+	}
+	if c.Buckets != nil && len(ports) > 0 {
+		series{out: out}.gauge(entries, float64(telemetry.Entries(ports)))
+		if size, err := c.Buckets(ctx); err == nil {
+			series{out: out}.gauge(buckets, float64(size))
+		}
+	}
+	series{out: out}.gauge(omittedPorts, float64(omitted))
+	series{out: out}.flag(readFailed, err != nil)
+}
+
+// read returns the ports whose totals fit into MaxSeries with their traffic, and the number of all ports. The totals
+// take precedence over servers, because alerts depend on them.
+func (c *Collector) read(ctx context.Context) (ports []telemetry.Port, all int, err error) {
+	if c.Director == nil {
+		ports = c.Source.Ports(netip.Addr{})
+		return ports, len(ports), c.Source.Measure(ctx, ports)
+	}
+	vips, all := c.Director.VIPs()
+	if c.Director.Starting() {
+		return nil, all, nil
+	}
+	limit := c.MaxSeries / seriesPerPort
+	for len(vips) > 0 && len(ports) < limit && ctx.Err() == nil {
+		c.Director.AwaitAnnouncements(ctx)
+		ports = append(ports, c.Source.Ports(vips[0])...)
+		vips = vips[1:]
+	}
+	if len(vips) == 0 || all < len(ports) {
+		all = len(ports) // The plans may have changed meanwhile.
+	}
+	ports = ports[:min(len(ports), limit)]
+	return ports, all, errors.Join(ctx.Err(), c.Source.Measure(ctx, ports))
+}
+
+// series sends samples that share label values. If count is set, it only counts them.
+type series struct {
+	out    chan<- prometheus.Metric
+	labels []string
+	count  *int
+}
+
+func (s series) with(labels ...string) series {
+	if s.count == nil {
+		s.labels = slices.Concat(s.labels, labels)
+	}
+	return s
+}
+
+func (s series) send(desc *prometheus.Desc, kind prometheus.ValueType, value float64) {
+	if s.count != nil {
+		*s.count++
+		return
+	}
+	s.out <- prometheus.MustNewConstMetric(desc, kind, value, s.labels...)
+}
+
+func (s series) counter(desc *prometheus.Desc, value uint64) {
+	s.send(desc, prometheus.CounterValue, float64(value))
+}
+
+func (s series) gauge(desc *prometheus.Desc, value float64) {
+	s.send(desc, prometheus.GaugeValue, value)
+}
+
+func (s series) flag(desc *prometheus.Desc, set bool) {
+	value := 0.0
+	if set {
+		value = 1
+	}
+	s.gauge(desc, value)
+}
+
+func (s series) port(port *telemetry.Port) {
+	if t := port.Traffic; t != nil {
+		s.counter(portConnections, t.Connections)
+		s.counter(portPackets, t.Received.Packets)
+		s.counter(portBytes, t.Received.Bytes)
+		if port.Announced {
+			s.gauge(portActive, float64(t.Active))
+		}
+	}
+	if !port.Announced || port.Proxied {
+		return
+	}
+	ready := 0
+	for i := range port.Servers {
+		if server := &port.Servers[i]; server.Kind == telemetry.RealServer && server.Weight > 0 {
+			ready++
+		}
+	}
+	s.gauge(portServers, float64(ready))
+	s.flag(portQuorum, port.QuorumLost)
+}
+
+func (s series) servers(port *telemetry.Port, agent bool) {
+	for i := range port.Servers {
+		server := &port.Servers[i]
+		if server.Kind == telemetry.Node {
+			continue // The node's agent reports this traffic by pod.
+		}
+		to := s.with(server.Address.String(), server.Pod)
+		if server.Traffic != nil {
+			to.serverTraffic(server.Traffic, agent || port.Announced)
+		}
+		if port.Announced {
+			to.with(server.State).gauge(serverState, 1)
+			to.gauge(serverWeight, float64(server.Weight))
+		}
+		for _, check := range server.Checks {
+			to.with(check.Name).gauge(checkDuration, check.Seconds)
+			to.with(check.Name).counter(checkFailures, check.Failures)
+		}
+	}
+}
+
+func (s series) serverTraffic(t *telemetry.Traffic, withActive bool) {
+	s.counter(serverConnections, t.Connections)
+	s.counter(serverPackets, t.Received.Packets)
+	s.counter(serverBytes, t.Received.Bytes)
+	if t.Cached != nil {
+		s.counter(serverCached, t.Cached.Packets)
+	}
+	if t.Sent != nil {
+		s.counter(serverSentPackets, t.Sent.Packets)
+		s.counter(serverSentBytes, t.Sent.Bytes)
+	}
+	if withActive {
+		s.gauge(serverActive, float64(t.Active))
+	}
+}

@@ -1,4 +1,0 @@
-// Package scenarios holds golden tests for package plan. Each file in testdata has Kubernetes
-// objects as YAML, and the planned state, checks and rejections as text. scenarios_test.go
-// describes the format; run the test with -update to rewrite the expected output.
-package scenarios
