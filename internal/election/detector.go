@@ -124,8 +124,10 @@ func (v *View) probeTarget(d Decision) string {
 	if status := v.PeerReports.find(node).Liveness; status.Cause == liveness.GossipProbes && v.Network.Probe.NodeReplied {
 		since = later(since, status.DiedAt) // Only from then on does a probe question ARP replies.
 	}
-	// An announcement without the Lease lasts only as long as the probes are fresh.
-	aging := v.Own.Anticipating && v.Now.Sub(v.Network.Probe.End) >= fastProbeInterval
+	// An announcement without the Lease lasts only as long as the probes are fresh. If pauses made the last one
+	// slow, the next one needs all of that time.
+	last := v.Network.Probe
+	aging := v.Own.Anticipating && max(v.Now.Sub(last.End), last.End.Sub(last.Start)) >= fastProbeInterval
 	if aging || v.Network.probeDue(v.Now, node, since) {
 		return node
 	}

@@ -81,9 +81,6 @@ func TestBenchTakeoverConditions(t *testing.T) {
 			}
 			// The successor's process has never been active before.
 			changes[s.number] = max(changes[s.number], roleChanges(t, s.active))
-			if took := times[s.number]; took[len(took)-1] > 480*ms && s.number < len(all)-1 {
-				t.Logf("%s: %s\n%s", all[s.number].name, took[len(took)-1], rigtest.Sh(t, "", "tail -n 14 "+network.Log(s.active.Name+"-director")))
-			}
 		})
 		// Starting directors would take the CPUs from the other segments' takeovers.
 		together(t, segments, func(s *segment) { s.reboot(t) })
