@@ -31,7 +31,9 @@ type VirtualServer struct {
 	Spec VirtualServerSpec `json:"spec,omitzero"`
 
 	// status is the state observed by the directors. It affects forwarding only through activeServer, and if two namespaces
-	// use the same address: a rejected VirtualServer then stays rejected.
+	// use the same address: a rejected VirtualServer then stays rejected. It defaults to an observedGeneration of 0, so that
+	// Helm and Flux wait for a director.
+	// +kubebuilder:default={observedGeneration: 0}
 	// +optional
 	Status VirtualServerStatus `json:"status,omitzero"`
 }

@@ -30,12 +30,13 @@ imagePullSecrets: []
 # Addresses for Services of type LoadBalancer, such as 192.168.11.200-192.168.11.220 or
 # 192.168.11.192/27. For several ranges, use a list: --set 'range={FIRST,SECOND}'.
 # Setting it installs the manager and adds the addresses to the DirectorPool.
-range: ""
+# An upgrade without this value keeps a pool that is in use. To delete the pool, set it to "".
+range: null
 
 # A VIP for this cluster's API servers. Read docs/guides/control-plane.md first.
 controlPlane:
   # The VIP. Setting it installs the manager, which makes all control plane nodes directors.
-  address: ""
+  address: null
   # The port of the API servers and of the VIP.
   port: 6443
   # Further TCP ports of the control plane nodes, such as [9345] for RKE2.
@@ -214,7 +215,7 @@ apiServer:
 # this check if you are not allowed to read them and an administrator has applied them.
 skipCRDCheck: false
 
-# The chart refuses an upgrade that would fail halfway or take VIPs down: see
+# The chart refuses values that would fail halfway or take VIPs down: see
 # docs/reference/changing-values.md. To override that, set the revision that the refusal names.
 # The override ends with that revision, so --reuse-values cannot carry it on.
 forceRevision: 0
@@ -222,6 +223,9 @@ forceRevision: 0
 # Before Helm deletes the release, directors and agents restore their nodes. This takes the drain
 # time plus a minute.
 uninstall:
+  # Set this to false with Argo CD, which runs the hook even if you delete only the Application.
+  # Nothing then restores the nodes automatically. See docs/guides/gitops.md.
+  hook: true
   # Time limit for the cleanup. Helm waits 5 minutes by default; for a longer limit, also pass
   # --timeout to helm uninstall.
   timeout: 4m30s
@@ -274,4 +278,4 @@ pool:
   #   - addresses: ["192.168.11.200-192.168.11.220"]
   #     realServers: ["192.168.11.0/24"]
   #     namespaceSelector: {}
-  allow: []
+  allow: null

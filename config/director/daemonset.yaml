@@ -90,6 +90,7 @@ spec:
             resourceFieldRef:
               containerName: director
               resource: limits.memory
+              divisor: "1"
         # Detects a dead API server connection after 10 s instead of 45 s.
         - name: HTTP2_READ_IDLE_TIMEOUT_SECONDS
           value: "5"

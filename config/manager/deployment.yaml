@@ -79,6 +79,7 @@ spec:
             resourceFieldRef:
               containerName: manager
               resource: limits.memory
+              divisor: "1"
         ports:
         - name: metrics
           containerPort: 7962

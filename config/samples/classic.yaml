@@ -15,11 +15,14 @@ spec:
   forwardingMethod: DR              # lb_kind DR
   realServers:
   - address: 192.168.11.135         # real_server 192.168.11.135 80
+    port: 0                         #   the VIP's port
     weight: 1                       #   weight 1
   - address: 192.168.11.138         # real_server 192.168.11.138 80
+    port: 0
     weight: 2                       #   weight 2
   healthChecks:
-  - type: TCP                       # TCP_CHECK
+  - name: default
+    type: TCP                       # TCP_CHECK
     interval: 6s                    # delay_loop 6
     timeout: 10s                    #   connect_timeout 10
     failureThreshold: 2             #   retry 1, plus 1: TCP_CHECK ignores nb_get_retry, which is for HTTP_GET

@@ -27,7 +27,5 @@ spec:
   allow:
   - addresses: ["192.168.11.200-192.168.11.220", "fd00:11::200-fd00:11::220"]
     realServers: ["192.168.11.0/24", "fd00:11::/64"]
-    # All namespaces may use this entry. To restrict it:
-    # namespaceSelector:
-    #   matchLabels:
-    #     lvs-operator.io/allowed: "true"
+    # All namespaces may use this entry. To restrict it: {matchLabels: {lvs-operator.io/allowed: "true"}}
+    namespaceSelector: {}

@@ -12,7 +12,7 @@ spec:
   floating:
     failback: Enabled
   realServers:
-  - {address: 192.168.11.135, weight: 150}
-  - {address: 192.168.11.138, weight: 100}
+  - {address: 192.168.11.135, port: 0, weight: 150}
+  - {address: 192.168.11.138, port: 0, weight: 100}
   healthChecks:
-  - {type: TCP, port: 80, interval: 1s, retryInterval: 200ms}
+  - {name: default, type: TCP, port: 80, interval: 1s, retryInterval: 200ms}

@@ -7,9 +7,12 @@ metadata:
 spec:
   addresses: ["fd00:11::200"]
   ports:
-  - {name: http, port: 80}
+  - {name: http, port: 80, protocol: TCP}
   realServers:
   - address: "fd00:11::135"
+    port: 0
   - address: "fd00:11::138"
+    port: 0
   healthChecks:
-  - type: TCP
+  - name: default
+    type: TCP

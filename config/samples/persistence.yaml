@@ -6,13 +6,14 @@ metadata:
 spec:
   addresses: [192.168.11.203]
   ports:
-  - {port: 8080}
+  - {port: 8080, protocol: TCP}
   scheduler: wlc
   persistence:
     timeout: 600s
     ipv4PrefixLength: 24
   realServers:
-  - {address: 192.168.11.161, weight: 100}
-  - {address: 192.168.11.162, weight: 50}
+  - {address: 192.168.11.161, port: 0, weight: 100}
+  - {address: 192.168.11.162, port: 0, weight: 50}
   healthChecks:
-  - type: TCP
+  - name: default
+    type: TCP

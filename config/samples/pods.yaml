@@ -6,11 +6,12 @@ metadata:
 spec:
   addresses: [192.168.11.204]
   ports:
-  - {name: http, port: 80}          # without targetPort, the pods must listen on this port
+  - {name: http, port: 80, protocol: TCP} # without targetPort, the pods must listen on this port
   podSelector:
     matchLabels: {app: web}
   healthChecks:
-  - type: TCP
+  - name: default
+    type: TCP
     interval: 1s
   onFailure: Quiesce                # a failed pod keeps its open connections
   drain: {timeout: 30s}             # a terminating pod keeps them for this long

@@ -9,8 +9,8 @@ metadata:
   name: scripted
 spec:
   addresses: [192.168.11.206]
-  ports: [{port: 80}]
-  realServers: [{address: 192.168.11.135}, {address: 192.168.11.138}]
+  ports: [{port: 80, protocol: TCP}]
+  realServers: [{address: 192.168.11.135, port: 0}, {address: 192.168.11.138, port: 0}]
   healthChecks:
   - name: script
     type: HTTP

@@ -7,12 +7,13 @@ metadata:
 spec:
   addresses: [192.168.11.205]
   ports:
-  - {name: http, port: 80}          # matches the Service port of the same name
+  - {name: http, port: 80, protocol: TCP} # matches the Service port of the same name
   serviceName: web
   realServers:
-  - {address: 192.168.11.165, weight: 2}
+  - {address: 192.168.11.165, port: 0, weight: 2}
   healthChecks:
-  - type: TCP
+  - name: default
+    type: TCP
   quorum:
     minimumWeight: "50%"            # quorum; an absolute weight also works
     hysteresis: 1                   # hysteresis

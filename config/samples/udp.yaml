@@ -13,7 +13,9 @@ spec:
   schedulerFlags: [Port, Fallback]
   realServers:
   - address: 192.168.11.151
+    port: 0
   - address: 192.168.11.152
+    port: 0
   healthChecks:
   - name: tcp
     port: 53

@@ -167,7 +167,6 @@ func TestSchemaRejectsInvalidValues(t *testing.T) {
 		"invalid pull policy":       {`image.pullPolicy="Sometimes"`, "pullPolicy"},
 		"empty repository":          {`image.repository=""`, "repository"},
 		"no memory limit":           {`director.resources.limits={"memory":null}`, "memory"},
-		"CPU limit":                 {`director.resources.limits.cpu="1"`, "limits"},
 		"invalid log level":         {`director.logLevel="loud"`, "logLevel"},
 		"relative socket path":      {`realServer.criSocket="containerd.sock"`, "criSocket"},
 		"unknown agent key":         {`realServer.interface="eth0"`, "interface"},

@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/test/apiserver"
 	"github.com/lvs-operator/lvs-operator/test/readme"
 )
@@ -51,4 +54,18 @@ func eventually(t *testing.T, check func() error) {
 			t.Fatal(err)
 		}
 	}
+}
+
+// pool returns the chart's DirectorPool.
+func (c cluster) pool(t *testing.T) *v1alpha1.DirectorPool {
+	t.Helper()
+	pool := &v1alpha1.DirectorPool{}
+	must(t, c.Client.Get(t.Context(), client.ObjectKey{Name: "default"}, pool))
+	return pool
+}
+
+// apply runs kubectl apply on a text.
+func (c cluster) apply(t *testing.T, manifests string) {
+	t.Helper()
+	c.run(t, "KUBECTL", "apply", "-f", saved(t, "---\n"+manifests))
 }

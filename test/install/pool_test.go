@@ -11,7 +11,7 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 )
 
-// sample returns a value with every field of a schema. Its strings satisfy the chart, but not the API server.
+// sample returns a value with every field of a schema. Its strings satisfy the chart's schema, but not the API server.
 func sample(name string, schema *apiextensionsv1.JSONSchemaProps) any {
 	switch {
 	case len(schema.Enum) > 0:
@@ -48,7 +48,7 @@ func TestEveryPoolFieldIsAValue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := chart(t, "--set-json", "pool="+string(values))["DirectorPool/default"].Object["spec"]
+	got := chart(t, "--set", "forceRevision=1", "--set-json", "pool="+string(values))["DirectorPool/default"].Object["spec"]
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("the pool differs (-values +rendered):\n%s", diff)
 	}

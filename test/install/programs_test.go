@@ -21,19 +21,30 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// runningCluster stands in for the kubelet of the pods that run the program manager.
+// runningCluster stands in for the kubelet of the manager and of the chart's Jobs.
 type runningCluster struct {
 	cluster
-	manager string
+	// programs is the directory that stands for the image.
+	programs string
 }
 
 func newRunningCluster(t *testing.T) runningCluster {
 	t.Helper()
-	program := filepath.Join(t.TempDir(), "manager")
-	if output, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, root+"/cmd/manager").CombinedOutput(); err != nil {
+	return runningCluster{cluster: newCluster(t), programs: t.TempDir()}
+}
+
+// program returns the path of one of the image's programs, and builds it on first use.
+func (c runningCluster) program(t *testing.T, path string) string {
+	t.Helper()
+	file := filepath.Join(c.programs, path)
+	if _, err := os.Stat(file); err == nil {
+		return file
+	}
+	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s", "-o", file, root+"/cmd"+path)
+	if output, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)
 	}
-	return runningCluster{cluster: newCluster(t), manager: program}
+	return file
 }
 
 func must(t *testing.T, err error) {
@@ -60,7 +71,8 @@ func (c runningCluster) command(ctx context.Context, t *testing.T, pod *corev1.P
 			arguments = append(arguments, strings.ReplaceAll(argument, "$(NAMESPACE)", namespace))
 		}
 	}
-	return exec.CommandContext(ctx, c.manager, slices.Concat(arguments, more, []string{"--kubeconfig=" + kubeconfig})...)
+	program := c.program(t, pod.Containers[0].Command[0])
+	return exec.CommandContext(ctx, program, slices.Concat(arguments, more, []string{"--kubeconfig=" + kubeconfig})...)
 }
 
 // startManager runs the manager of the release, if it has one.
@@ -87,7 +99,7 @@ func (c runningCluster) startManager(t *testing.T) (stop func()) {
 	}
 }
 
-// helm runs Helm, and meanwhile the Job of crds.enabled.
+// helm runs Helm, and meanwhile the Jobs of its hooks.
 func (c runningCluster) helm(t *testing.T, arguments ...string) error {
 	t.Helper()
 	ended := make(chan error, 1)
@@ -101,19 +113,25 @@ func (c runningCluster) helm(t *testing.T, arguments ...string) error {
 			return err
 		case <-time.After(200 * time.Millisecond):
 		}
-		var jobs batchv1.JobList
-		must(t, c.Client.List(t.Context(), &jobs, client.MatchingLabels{"app.kubernetes.io/component": "crds"}))
-		for _, job := range jobs.Items {
-			if job.Status.StartTime == nil {
-				c.runJob(t, &job)
-			}
+		c.runJobs(t)
+	}
+}
+
+// runJobs runs the Jobs that have not started.
+func (c runningCluster) runJobs(t *testing.T) {
+	t.Helper()
+	var jobs batchv1.JobList
+	must(t, c.Client.List(t.Context(), &jobs, client.InNamespace(namespace)))
+	for _, job := range jobs.Items {
+		if job.Status.StartTime == nil {
+			c.runJob(t, &job)
 		}
 	}
 }
 
-func (c runningCluster) runJob(t *testing.T, job *batchv1.Job) {
+// mountConfigMap writes a pod's only volume into a directory, and changes the pod's arguments to name that.
+func (c runningCluster) mountConfigMap(t *testing.T, pod *corev1.PodSpec) {
 	t.Helper()
-	pod := &job.Spec.Template.Spec
 	var volume corev1.ConfigMap
 	must(t, c.Client.Get(t.Context(), client.ObjectKey{Namespace: namespace, Name: pod.Volumes[0].ConfigMap.Name}, &volume))
 	directory := t.TempDir()
@@ -123,6 +141,14 @@ func (c runningCluster) runJob(t *testing.T, job *batchv1.Job) {
 	container := &pod.Containers[0]
 	for i, argument := range container.Args {
 		container.Args[i] = strings.Replace(argument, "="+container.VolumeMounts[0].MountPath, "="+directory, 1)
+	}
+}
+
+func (c runningCluster) runJob(t *testing.T, job *batchv1.Job) {
+	t.Helper()
+	pod := &job.Spec.Template.Spec
+	if len(pod.Volumes) > 0 {
+		c.mountConfigMap(t, pod)
 	}
 	now := metav1.Now()
 	output, err := c.command(t.Context(), t, pod).CombinedOutput()

@@ -132,3 +132,13 @@ func typed[T any](t *testing.T, rendered objects, key string) T {
 	}
 	return into
 }
+
+// saved returns the name of a temporary file with this text.
+func saved(t *testing.T, text string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "saved.yaml")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}

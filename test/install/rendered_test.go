@@ -70,5 +70,5 @@ func (c cluster) jobMarksPool(t *testing.T) bool {
 	if output, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)
 	}
-	return strings.Contains(c.run(t, "KUBECTL", "get", "directorpool", "default", "-o", "yaml"), v1alpha1.AnnotationRemoval)
+	return c.pool(t).Annotations[v1alpha1.AnnotationRemoval] != ""
 }

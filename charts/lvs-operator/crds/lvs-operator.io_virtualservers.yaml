@@ -1297,9 +1297,12 @@ spec:
               rule: '!has(self.floating) || has(self.healthChecks) && self.healthChecks.size()
                 > 0'
           status:
+            default:
+              observedGeneration: 0
             description: |-
               status is the state observed by the directors. It affects forwarding only through activeServer, and if two namespaces
-              use the same address: a rejected VirtualServer then stays rejected.
+              use the same address: a rejected VirtualServer then stays rejected. It defaults to an observedGeneration of 0, so that
+              Helm and Flux wait for a director.
             properties:
               addresses:
                 description: |-

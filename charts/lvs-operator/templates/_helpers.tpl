@@ -39,7 +39,7 @@ app.kubernetes.io/component: manager
 
 {{/* Non-empty if the manager is installed. */}}
 {{- define "lvs-operator.hasManager" -}}
-{{- if or .Values.range .Values.services.enabled (.Values.controlPlane).address }}yes{{ end -}}
+{{- if or .Values.range .Values.services.enabled (.Values.controlPlane).address (include "lvs-operator.keptManagerFlags" .) }}yes{{ end -}}
 {{- end }}
 
 {{/* Non-empty if the manager labels director nodes. */}}
@@ -93,9 +93,13 @@ resources: {requests: {cpu: 20m, memory: 64Mi}, limits: {memory: 256Mi}}
 {{- end }}
 
 {{/* Normalizes a range for the DirectorPool, including shorthand such as "192.168.11.200 - 220". */}}
+{{- define "lvs-operator.normalRange" -}}
+{{- regexReplaceAll "^((?:[0-9]+[.]){3})([0-9]+)-([0-9]+)$" (lower . | nospace) "${1}${2}-${1}${3}" -}}
+{{- end }}
+
+{{/* An entry of the value range, normalized. */}}
 {{- define "lvs-operator.range" -}}
-{{- $text := lower . | nospace -}}
-{{- $text = regexReplaceAll "^((?:[0-9]+[.]){3})([0-9]+)-([0-9]+)$" $text "${1}${2}-${1}${3}" -}}
+{{- $text := include "lvs-operator.normalRange" . -}}
 {{- /* The API server would accept a reversed range, but it contains no addresses. */ -}}
 {{- if regexMatch "^[0-9.]+-[0-9.]+$" $text -}}
 {{- $ends := splitList "-" $text -}}
@@ -187,24 +191,6 @@ helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 {{- define "lvs-operator.controlPlaneFlag" -}}
 {{- with (.Values.controlPlane).address | default "" | trim }}
         - --control-plane={{ contains ":" . | ternary (printf "[%s]" .) . }}:{{ $.Values.controlPlane.port | default 6443 }}
-{{- end }}
-{{- end }}
-
-{{/*
-Annotations for the objects that the API server's VIP needs. Argo CD before 3.3 runs no pre-delete hook.
-*/}}
-{{- define "lvs-operator.keepOnDelete" -}}
-{{- if (.Values.controlPlane).address }}
-  annotations:
-    argocd.argoproj.io/sync-options: Delete=false
-{{- end }}
-{{- end }}
-
-{{/* The same for the objects that a change of values can remove. Argo CD cannot run changes-check.yaml. */}}
-{{- define "lvs-operator.keepOnPrune" -}}
-{{- if (.Values.controlPlane).address }}
-  annotations:
-    argocd.argoproj.io/sync-options: Prune=false,Delete=false
 {{- end }}
 {{- end }}
 

@@ -1,11 +1,14 @@
 {{- /*
-Refuses an upgrade that would fail halfway or take VIPs down, before Helm applies anything. helm rollback renders
+Refuses values that would fail halfway or take VIPs down, before Helm applies anything. helm rollback renders
 nothing, so it is never refused. docs/reference/changing-values.md lists the cases.
 */ -}}
 {{- $api := "lvs-operator.io/v1alpha1" -}}
 {{- $forced := eq (int .Values.forceRevision) (int .Release.Revision) -}}
-{{- if and .Release.IsUpgrade (not $forced) (.Capabilities.APIVersions.Has (print $api "/VirtualServer")) -}}
 {{- $problems := list -}}
+{{- range list "portProblems" "resourceProblems" "poolProblems" -}}
+{{- $problems = concat $problems (include (print "lvs-operator." .) $ | splitList "\n" | compact) -}}
+{{- end -}}
+{{- if and .Release.IsUpgrade (not $forced) (.Capabilities.APIVersions.Has (print $api "/VirtualServer")) -}}
 {{- $namespace := .Release.Namespace -}}
 {{- $livePool := include "lvs-operator.livePool" . | fromJson -}}
 {{- $pool := include (print .Template.BasePath "/directorpool.yaml") . | fromYaml -}}
@@ -83,12 +86,12 @@ nothing, so it is never refused. docs/reference/changing-values.md lists the cas
 {{- if and $livePool $pool -}}
 {{- $name := $livePool.metadata.name -}}
 {{- $migrate := "Create a second DirectorPool on other nodes, and move the VirtualServers and Services to it first." -}}
-{{- if ne $name .Values.pool.name -}}
+{{- if ne $name $pool.metadata.name -}}
 {{- if include "lvs-operator.poolIsUsed" $name -}}
 {{- $problems = append $problems (printf "pool.name would delete the DirectorPool %s, which VirtualServers use. %s" $name $migrate) -}}
 {{- end -}}
 {{- else if ne (int (dig "election" "groups" 1 $pool.spec)) (int $livePool.spec.election.groups) -}}
-{{- $problems = append $problems (printf "pool.election.groups is immutable, and is %v. %s Then run: kubectl delete directorpool %s" $livePool.spec.election.groups $migrate $name) -}}
+{{- $problems = append $problems (printf "pool.election.groups is immutable, and is %v. First replace the pool: docs/guides/sizing.md#change-the-number-of-groups" $livePool.spec.election.groups) -}}
 {{- end -}}
 {{- end -}}
 
@@ -103,7 +106,7 @@ nothing, so it is never refused. docs/reference/changing-values.md lists the cas
 {{- $culprits = "director.nodeSelector, director.affinity, director.tolerations and pool.nodeSelector would remove the pool's directors from" -}}
 {{- end -}}
 {{- with include "lvs-operator.abandonedNodes" (dict "before" $before "after" $after "controlPlane" $inUse) -}}
-{{- if or $works (and (eq $key "director") (not $inUse) (include "lvs-operator.poolIsUsed" $.Values.pool.name)) -}}
+{{- if or $works (and (eq $key "director") (not $inUse) (include "lvs-operator.poolIsUsed" (($pool.metadata).name | default $.Values.pool.name))) -}}
 {{- $problems = append $problems (printf "%s all of %s at once. First make one of these nodes match, with kubectl label node." $culprits .) -}}
 {{- end -}}
 {{- end -}}
@@ -129,39 +132,10 @@ nothing, so it is never refused. docs/reference/changing-values.md lists the cas
 {{- $problems = append $problems "image.tag has changed, but image.digest still selects the running image. Change or clear the digest." -}}
 {{- end -}}
 {{- end -}}
-
-{{- $components := dict "director" .Values.director -}}
-{{- if (.Values.realServer).enabled }}{{ $_ := set $components "realServer" .Values.realServer }}{{ end -}}
-{{- if include "lvs-operator.hasManager" . }}{{ $_ := set $components "manager" (include "lvs-operator.managerValues" . | fromYaml) }}{{ end -}}
-{{- $ports := dict (toString ((.Values.pool.gossip).port | default 7956)) "pool.gossip.port" -}}
-{{- range $key, $values := $components }}{{ range $name, $port := pick $values "metricsPort" "healthPort" -}}
-{{- with get $ports (toString $port) -}}
-{{- $problems = append $problems (printf "%s.%s and %s are both the host port %v, so a pod could not start. Choose another port." $key $name . $port) -}}
-{{- end -}}
-{{- $_ := set $ports (toString $port) (print $key "." $name) -}}
-{{- end }}{{ end -}}
-
-{{- if $pool -}}
-{{- $names := list -}}
-{{- range $pool.spec.allow -}}
-{{- if or (and .name (has .name $names)) (and (not .name) (has .services (list "Automatic" "OnRequest"))) -}}
-{{- $problems = append $problems "pool.allow needs unique names, and a name in each entry for Services. The chart uses services and control-plane." -}}
-{{- end -}}
-{{- $names = append $names .name -}}
-{{- end -}}
-{{- if and $pool.spec.gateways (gt (int (dig "election" "groups" 1 $pool.spec)) 1) -}}
-{{- $problems = append $problems "pool.gateways requires a pool with one election group." -}}
-{{- end -}}
-{{- if and $pool.spec.gateways (eq (toString $pool.spec.guard) "Disabled") -}}
-{{- $problems = append $problems "pool.gateways requires pool.guard." -}}
-{{- end -}}
-{{- $version := first (.Files.Get "crds/lvs-operator.io_directorpools.yaml" | fromYaml).spec.versions -}}
-{{- with include "lvs-operator.violations" (dict "schema" $version.schema.openAPIV3Schema.properties.spec "value" $pool.spec "path" "pool") -}}
-{{- $problems = concat $problems (trim . | splitList "\n") -}}
-{{- end -}}
 {{- end -}}
 
-{{- with $problems -}}
-{{- fail (printf "the upgrade is refused, and nothing was changed.\n- %s\nTo skip these checks for one upgrade, add --set forceRevision=%d" (uniq . | join "\n- ") $.Release.Revision) -}}
-{{- end -}}
+{{- if and $problems (not $forced) -}}
+{{- $action := ternary "upgrade" "installation" .Release.IsUpgrade -}}
+{{- $override := printf "To skip these checks for one %s, add --set forceRevision=%d" $action .Release.Revision -}}
+{{- fail (printf "the %s is refused, and nothing was changed.\n- %s\n%s" $action (uniq $problems | join "\n- ") $override) -}}
 {{- end -}}

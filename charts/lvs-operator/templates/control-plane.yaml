@@ -19,16 +19,23 @@ spec:
   directorPoolName: {{ $.Values.pool.name | quote }}
   addresses: [{{ $address | quote }}]
   ports:
-  - port: {{ .port | default 6443 }}
+  - {port: {{ .port | default 6443 }}, protocol: TCP}
   {{- range .extraPorts }}
-  - port: {{ . }}
+  - {port: {{ . }}, protocol: TCP}
   {{- end }}
   # wlc would avoid a restarted server, because directors do not see the resets that ended its connections.
   scheduler: wrr
   nodeSelector:
     matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
   healthChecks:
-  - {type: APIServer, port: {{ .port | default 6443 }}, interval: 1s, timeout: 3s, retryInterval: 200ms, failureThreshold: 2, successThreshold: 1}
+  - name: default
+    type: APIServer
+    port: {{ .port | default 6443 }}
+    interval: 1s
+    timeout: 3s
+    retryInterval: 200ms
+    failureThreshold: 2
+    successThreshold: 1
   # Without etcd, all servers fail the check one after the other, but still serve watches and cached reads.
   onFailure: Quiesce
   whenAllFail: Overrule

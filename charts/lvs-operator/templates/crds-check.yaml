@@ -21,7 +21,7 @@ returns nothing and the check is skipped. With crds.enabled, crds-upgrade.yaml u
 {{- $lacks -}}
 {{- end -}}
 
-{{- $remedy := "Helm does not update CustomResourceDefinitions. Set crds.enabled=true, or run this and try again: kubectl apply --server-side --force-conflicts -f charts/lvs-operator/crds (for a packaged chart, apply the output of helm show crds; with Flux, set upgrade.crds to CreateReplace)" -}}
+{{- $remedy := "Helm does not update CustomResourceDefinitions. Set crds.enabled=true, or run this and try again: kubectl apply --server-side --force-conflicts -f charts/lvs-operator/crds (for a packaged chart, apply the output of helm show crds)" -}}
 {{- if and (not .Values.skipCRDCheck) (not (.Values.crds).enabled) (lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" "virtualservers.lvs-operator.io") -}}
 {{- range $path, $_ := .Files.Glob "crds/*.yaml" -}}
 {{- $want := $.Files.Get $path | fromYaml -}}

@@ -34,8 +34,10 @@ spec:
       nodeSelector:
         {{- toYaml .Values.director.nodeSelector | nindent 8 }}
       # A director keeps running when its node is cordoned, under pressure or unreachable.
+      {{- with .Values.director.tolerations }}
       tolerations:
-      {{- toYaml .Values.director.tolerations | nindent 6 }}
+      {{- toYaml . | nindent 6 }}
+      {{- end }}
       {{- with .Values.director.affinity }}
       affinity:
         {{- toYaml . | nindent 8 }}
@@ -98,6 +100,7 @@ spec:
             resourceFieldRef:
               containerName: director
               resource: limits.memory
+              divisor: "1"
         # Detects a dead API server connection after 10 s instead of 45 s.
         - name: HTTP2_READ_IDLE_TIMEOUT_SECONDS
           value: "5"

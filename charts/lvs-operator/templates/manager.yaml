@@ -1,4 +1,5 @@
 {{- if include "lvs-operator.hasManager" . }}
+{{- $keptFlags := include "lvs-operator.keptManagerFlags" . }}
 {{- $manager := include "lvs-operator.managerValues" . | fromYaml }}
 apiVersion: apps/v1
 kind: Deployment
@@ -87,7 +88,11 @@ spec:
         {{- include "lvs-operator.controlPlaneFlag" $ }}
         - --metrics-bind-address=[$(HOST_IP)]:{{ $manager.metricsPort }}
         - --health-bind-address=127.0.0.1:{{ $manager.healthPort }}
+        {{- with $keptFlags }}
+        {{- nindent 8 . }}
+        {{- else }}
         - --read-annotations={{ join "," .Values.services.readAnnotations }}
+        {{- end }}
         {{- if include "lvs-operator.choosesDirectors" . }}
         - --directors={{ .Values.services.directors }}
         - --director-labels={{ include "lvs-operator.directorLabels" . }}
@@ -123,6 +128,7 @@ spec:
             resourceFieldRef:
               containerName: manager
               resource: limits.memory
+              divisor: "1"
         {{- with .Values.apiServer }}
         {{- if .host }}
         - name: KUBERNETES_SERVICE_HOST

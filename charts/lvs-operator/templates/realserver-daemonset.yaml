@@ -110,6 +110,7 @@ spec:
             resourceFieldRef:
               containerName: realserver
               resource: limits.memory
+              divisor: "1"
         # Detects a dead API server connection after 10 s instead of 45 s.
         - name: HTTP2_READ_IDLE_TIMEOUT_SECONDS
           value: "5"

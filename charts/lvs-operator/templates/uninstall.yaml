@@ -1,3 +1,4 @@
+{{- if include "lvs-operator.hasUninstallHook" . }}
 # A pre-delete hook that makes directors and agents clean up their nodes. Keep these objects in
 # sync with config/uninstall.
 {{- $name := include "lvs-operator.uninstall" . }}
@@ -101,6 +102,7 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
 {{- include "lvs-operator.uninstallSpec" . }}
+{{- end }}
 
 {{- define "lvs-operator.uninstallSpec" }}
   backoffLimit: 0

@@ -3,6 +3,12 @@
 {{- fail "enabled=false has an effect only as the condition of an umbrella chart's dependency. To remove the operator, run helm uninstall." -}}
 {{- end -}}
 
+{{- range $key, $values := include "lvs-operator.components" . | fromJson -}}
+{{- if hasKey (($values.resources).limits | default dict) "cpu" -}}
+{{- fail (printf "%s.resources.limits.cpu is not allowed, because a throttled process misses its deadlines. Remove it, and set requests.cpu." $key) -}}
+{{- end -}}
+{{- end -}}
+
 {{- /*
 No registry has the default image, but nodes can import it. Only the cluster shows whether they have, so helm template,
 in which lookup returns nothing, accepts it.
