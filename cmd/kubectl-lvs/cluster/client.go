@@ -96,6 +96,14 @@ func (c *Client) Close() { c.tunnel.CloseIdleConnections() }
 // FelixConfiguration is the kind that holds Calico's settings.
 var FelixConfiguration = schema.GroupVersionKind{Group: "crd.projectcalico.org", Version: "v1", Kind: "FelixConfiguration"}
 
+// The kinds with which Argo CD, Flux and K3s install a chart.
+var (
+	Application     = schema.GroupVersionKind{Group: "argoproj.io", Version: "v1alpha1", Kind: "Application"}
+	HelmRelease     = schema.GroupVersionKind{Group: "helm.toolkit.fluxcd.io", Version: "v2", Kind: "HelmRelease"}
+	HelmChart       = schema.GroupVersionKind{Group: "helm.cattle.io", Version: "v1", Kind: "HelmChart"}
+	HelmChartConfig = HelmChart.GroupVersion().WithKind("HelmChartConfig")
+)
+
 // mapper lists the kinds that the plugin uses, which saves the requests of API discovery.
 func mapper() meta.RESTMapper {
 	m := meta.NewDefaultRESTMapper(nil)
@@ -115,6 +123,9 @@ func mapper() meta.RESTMapper {
 	add(meta.RESTScopeNamespace, appsv1.SchemeGroupVersion, "DaemonSet")
 	add(meta.RESTScopeNamespace, coordinationv1.SchemeGroupVersion, "Lease")
 	add(meta.RESTScopeNamespace, discoveryv1.SchemeGroupVersion, "EndpointSlice")
+	for _, kind := range []schema.GroupVersionKind{Application, HelmRelease, HelmChart, HelmChartConfig} {
+		m.Add(kind, meta.RESTScopeNamespace)
+	}
 	return m
 }
 

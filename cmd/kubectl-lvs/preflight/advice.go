@@ -127,7 +127,7 @@ func poolItems(f *Facts, in *Installation) []checklistItem {
 	isVirtual := slices.ContainsFunc(f.Nodes.Value.Items, func(node corev1.Node) bool { return node.Labels[hypervisorLabel] == "true" })
 	return []checklistItem{
 		{
-			"pool.election.groups", "one node carries every VIP; a new pool can spread them, but the value is immutable",
+			"pool.election.groups", "one node carries every VIP; to spread them, replace the pool as docs/guides/sizing.md describes",
 			pools(func(p *v1alpha1.DirectorPool) bool {
 				return p.Spec.BGP == nil && len(p.Spec.Gateways) == 0 && p.Spec.Election.Groups <= 1 && in.addressCount(p.Name) > 1
 			}),

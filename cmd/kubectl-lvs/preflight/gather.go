@@ -45,6 +45,8 @@ type Facts struct {
 	Tables     []ConnectionTable
 	Capacities map[cluster.Reporter]telemetry.Capacity
 	Directors  []v1alpha1.Director
+	// Installers are the objects with which other tools manage the chart.
+	Installers Fact[[]unstructured.Unstructured]
 }
 
 // ControlPlane holds the facts about a VIP for the API servers. It is empty if none is known.
@@ -89,6 +91,7 @@ func Gather(ctx context.Context, c *cluster.Client, planned netip.Addr) (f *Fact
 	if len(f.Pools.Items) > 0 {
 		f.gatherDirectors(ctx, c)
 	}
+	f.gatherInstallers(ctx, c)
 	f.ControlPlane = gatherControlPlane(ctx, c, planned)
 	return f, nil
 }
