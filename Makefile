@@ -120,6 +120,10 @@ test-install: ## Compare the chart, the kustomization, the image and the Dockerf
 test-compat: ## Install the chart on the oldest supported Kubernetes with Helm 3 and 4. Needs micromamba, or the programs in COMPAT_BIN=DIR.
 	@GO=$(GO) hack/compat.sh
 
+.PHONY: test-gitops
+test-gitops: ## Follow the GitOps guide with real Argo CD, and replay Flux and K3s. COMPAT_BIN works as for test-compat, and PRODUCT as for e2e.
+	@GO=$(GO) hack/gitops.sh $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
+
 .PHONY: test-programs
 test-programs: ## Test against programs from Debian: health checks with real servers, alerts with promtool, the dashboard with Chromium.
 	$(GO) test -tags programs ./test/programs ./test/monitoring ./cmd/kubectl-lvs/dashboard

@@ -12,8 +12,6 @@ import (
 	"testing"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-
-	"github.com/lvs-operator/lvs-operator/test/readme"
 )
 
 // everyObject enables all optional objects.
@@ -127,37 +125,6 @@ func TestUmbrellaChart(t *testing.T) {
 		text, err := run(t, "HELM", "template", "site", umbrella, "--set", fmt.Sprint("lvs-operator.enabled=", enabled))
 		if err != nil || strings.Contains(string(text), "kind: DaemonSet") != enabled {
 			t.Errorf("enabled=%t: got %d bytes and %v", enabled, len(text), err)
-		}
-	}
-}
-
-// TestGitOpsExamples renders the chart with the paths of each example, in a repository that has the recommended values.
-func TestGitOpsExamples(t *testing.T) {
-	page := contents(t, root+"/docs/guides/gitops.md")["gitops.md"]
-	var text string
-	for _, block := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(page, -1) {
-		text += "---\n" + block[1]
-	}
-	examples := decode(t, []byte(text))
-	flux, argo := examples["HelmRelease/lvs-operator"], examples["Application/lvs-operator"]
-	recommended := readme.ValuesFile(t, readme.Command(t, "helm install"))
-	want, err := template(t, "--values", recommended)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, tc := range []struct{ release, chart, namespace, files string }{
-		{flux.GetName(), field(flux, "spec.chart.spec.chart"), flux.GetNamespace(), field(flux, "spec.chart.spec.valuesFiles")},
-		{argo.GetName(), field(argo, "spec.source.path"), field(argo, "spec.destination.namespace"), field(argo, "spec.source.helm.valueFiles")},
-	} {
-		arguments := []string{"template", tc.release, filepath.Join(root, tc.chart), "--namespace", tc.namespace}
-		for file := range strings.FieldsSeq(strings.Trim(tc.files, "[]")) {
-			if file = filepath.Join(root, file); file == root+"/values.yaml" {
-				file = recommended
-			}
-			arguments = append(arguments, "--values", file)
-		}
-		if got, err := run(t, "HELM", arguments...); err != nil || string(got) != string(want) {
-			t.Errorf("helm %q does not render the recommended installation: %v", arguments, err)
 		}
 	}
 }

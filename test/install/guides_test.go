@@ -20,8 +20,8 @@ import (
 var (
 	// example matches a block of values or manifests, or a Helm command that changes single values.
 	example = regexp.MustCompile("(?m)^( *)```(yaml|yaml values)\n((?s:.*?))^ *```|^ {4,}helm upgrade lvs-operator charts/\\S+ (.* --set.*)$")
-	// gitOpsGroup marks the manifests of TestGitOpsExamples.
-	gitOpsGroup = regexp.MustCompile(`apiVersion: \S*(argoproj|fluxcd)[.]io/`)
+	// gitOpsGroup marks the manifests of make test-gitops.
+	gitOpsGroup = regexp.MustCompile(`apiVersion: \S*(argoproj|fluxcd|cattle)[.]io/`)
 	shellWord   = regexp.MustCompile(`'[^']*'|\S+`)
 )
 
@@ -114,16 +114,17 @@ func (c runningCluster) applyExample(t *testing.T, match []string) {
 
 func (c cluster) addMonitoringCRDs(t *testing.T) {
 	t.Helper()
-	var text string
-	for _, kind := range []string{"PodMonitor", "PrometheusRule"} {
-		text += fmt.Sprintf(`---
-{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: %[2]s.monitoring.coreos.com}, spec: {
-  group: monitoring.coreos.com, scope: Namespaced, names: {kind: %[1]s, plural: %[2]s}, versions: [
-  {name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}
-`, kind, strings.ToLower(kind)+"s")
+	c.addCRDs(t, "monitoring.coreos.com", "v1", "PodMonitor", "PrometheusRule")
+}
+
+// addCRDs defines namespaced kinds without a schema.
+func (c cluster) addCRDs(t *testing.T, group, version string, kinds ...string) {
+	t.Helper()
+	for _, kind := range kinds {
+		c.apply(t, fmt.Sprintf(`{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: %[2]s.%[3]s}, spec: {
+  group: %[3]s, scope: Namespaced, names: {kind: %[1]s, plural: %[2]s}, versions: [
+  {name: %[4]s, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}
+`, kind, strings.ToLower(kind)+"s", group, version))
 	}
-	file := filepath.Join(t.TempDir(), "crds.yaml")
-	must(t, os.WriteFile(file, []byte(text), 0o600))
-	c.run(t, "KUBECTL", "apply", "-f", file)
 	c.run(t, "KUBECTL", "wait", "--for=condition=Established", "crd", "--all")
 }

@@ -8,9 +8,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -57,24 +54,6 @@ func TestHelmWaitsAndTestsOnOneNode(t *testing.T) {
 			t.Errorf("helm test %s does not show the log:\n%s", command, output)
 		}
 	}
-}
-
-// start runs a control plane component until the test ends.
-func (c cluster) start(t *testing.T, name string, arguments ...string) {
-	t.Helper()
-	var output strings.Builder
-	command := exec.CommandContext(t.Context(), filepath.Join(os.Getenv("KUBEBUILDER_ASSETS"), name),
-		append(arguments, "--kubeconfig="+c.kubeconfig, "--leader-elect=false", "--secure-port=0")...)
-	command.Stdout, command.Stderr = &output, &output
-	if err := command.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = command.Wait() // The test's context has killed it.
-		if t.Failed() {
-			t.Logf("%s:\n%s", name, output.String()[max(0, output.Len()-2000):])
-		}
-	})
 }
 
 // addNode registers a Ready director node, and simulates its kubelet.
