@@ -14,6 +14,8 @@ export GOGC        ?= 300
 export LVS_KERNEL  := $(KERNEL)
 # KUBERNETES=pinned builds the newest Kubernetes from source. The default is a prebuilt one.
 export LVS_KUBERNETES := $(KUBERNETES)
+# ARCH=arm64 selects the guests of these targets.
+test-kernel test-rig: export LVS_ARCH := $(ARCH)
 
 GO      ?= go
 OUT     := out
@@ -129,7 +131,7 @@ test-programs: ## Test against programs from Debian: health checks with real ser
 	$(GO) test -tags programs ./test/programs ./test/monitoring ./cmd/kubectl-lvs/dashboard
 
 .PHONY: test-kernel
-test-kernel: ## Run the tests that need a kernel with IPVS, in two guests at once.
+test-kernel: ## Run the tests that need a kernel with IPVS, in two guests at once. ARCH=arm64 emulates that architecture, also for test-rig.
 	@$(MAKE) -j2 --output-sync=target test-kernel-1 test-kernel-2
 
 .PHONY: test-kernel-1 test-kernel-2

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 )
 
 // buildTag marks tests that need a kernel with IPVS.
@@ -107,7 +109,7 @@ func list(ctx context.Context, patterns []string) ([]listedPackage, error) {
 
 func goTool(ctx context.Context, env string, stdout io.Writer, args ...string) error {
 	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Env = append(os.Environ(), env)
+	cmd.Env = append(os.Environ(), env, "GOARCH="+string(machine.GuestArchitecture()))
 	cmd.Stdout, cmd.Stderr = stdout, os.Stderr
 	return cmd.Run()
 }

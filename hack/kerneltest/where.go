@@ -38,11 +38,11 @@ func useHost(where string) bool {
 		return where == "host"
 	}
 	_, err := os.Stat("/proc/net/ip_vs")
-	return err == nil && os.Geteuid() == 0
+	return err == nil && os.Geteuid() == 0 && machine.GuestArchitecture() == machine.AMD64
 }
 
 func runOnHost(ctx context.Context, batch []int, results *results) error {
-	if _, err := nftFiles(ctx); err != nil {
+	if _, err := debianFiles(ctx); err != nil {
 		return err
 	}
 	for _, i := range batch {
@@ -73,7 +73,7 @@ func runInGuest(ctx context.Context, opts options, batch []int, scratch string, 
 		return err
 	}
 	fmt.Fprintf(results.out, "kerneltest: running in a guest with kernel %s (%s)\n", config.Kernel.Release, config.Accelerator)
-	qemu, err := machine.Program("qemu-system-x86_64")
+	qemu, err := machine.Program(machine.GuestArchitecture().Emulator().File)
 	if err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func prepareGuest(ctx context.Context, opts options, binaries []testBinary, scra
 		return guest.Config{}, fmt.Errorf("building the guest's init process: %w", err)
 	}
 	initrd := filepath.Join(scratch, "initrd")
-	programs, err := nftFiles(ctx)
+	programs, err := debianFiles(ctx)
 	if err != nil {
 		return guest.Config{}, err
 	}
@@ -172,16 +172,15 @@ const emulationParameters = guest.CoarseTimers + " rcupdate.rcu_expedited=1 cryp
 
 const runnerPackage = "github.com/lvs-operator/lvs-operator/hack/kerneltest/runner"
 
-func writeInitrd(file, runner string, kernel machine.Kernel, binaries []testBinary, hostFiles []string) error {
+func writeInitrd(file, runner string, kernel machine.Kernel, binaries []testBinary, hostFiles map[string]string) error {
 	out, err := os.Create(file)
 	if err != nil {
 		return fmt.Errorf("writing the guest's files: %w", err)
 	}
 	archive := guest.NewArchive(out)
 	archive.File(runner, "/init")
-	archive.File("/bin/busybox", "/bin/busybox")
-	for _, name := range hostFiles {
-		archive.File(name, name)
+	for name, from := range hostFiles {
+		archive.File(from, name)
 	}
 	archive.Link("/bin/busybox", "/sbin/modprobe")
 	archive.BootModules(kernel, "virtio_pci", "virtio_console", "virtio_rng")

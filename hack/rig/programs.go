@@ -56,7 +56,7 @@ func BuildNative(ctx context.Context, tools *toolchain.Toolchain, checkout, pkg 
 
 // buildIn builds into a directory below out/. The path is stable, so Go skips the link step when nothing has changed.
 func buildIn(ctx context.Context, tools *toolchain.Toolchain, dir, checkout, pkg string, flags ...string) (string, error) {
-	file := filepath.Join(tools.Root, "out", dir, cache.Key(checkout, pkg), path.Base(pkg))
+	file := filepath.Join(tools.Root, "out", dir, cache.Key(checkout, pkg, string(machine.GuestArchitecture())), path.Base(pkg))
 	// A rig that starts at the same time must not rewrite the file while this one copies it. After
 	// waiting for the lock, it finds the file up to date.
 	release, err := tools.Cache.Lock(ctx, "rig-build")

@@ -90,7 +90,7 @@ func boot(ctx context.Context, tools *toolchain.Toolchain, config Config, dir, f
 }
 
 func startQEMU(g Guest, args []string) (*vm, error) {
-	qemu, err := machine.Program("qemu-system-x86_64")
+	qemu, err := machine.Program(machine.GuestArchitecture().Emulator().File)
 	if err != nil {
 		return nil, err
 	}

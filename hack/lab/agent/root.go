@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"runtime"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -26,7 +27,7 @@ func buildRoot() error {
 			return fmt.Errorf("building the root: %w", err)
 		}
 	}
-	if err := mountDisk("/dev/pmem0", "/lower"); err != nil {
+	if err := mountDisk(0, "/lower"); err != nil {
 		return err
 	}
 	if err := unix.Mount("tmpfs", "/upper", "tmpfs", 0, ""); err != nil {
@@ -59,10 +60,14 @@ func buildRoot() error {
 	if err := os.MkdirAll(newRoot+node.ImagesDir, 0o755); err != nil {
 		return fmt.Errorf("creating the image directory: %w", err)
 	}
-	return mountDisk("/dev/pmem1", newRoot+node.ImagesDir)
+	return mountDisk(1, newRoot+node.ImagesDir)
 }
 
-func mountDisk(device, at string) error {
+func mountDisk(number rune, at string) error {
+	device, options := "/dev/pmem"+string('0'+number), "dax=always"
+	if runtime.GOARCH == "arm64" {
+		device, options = "/dev/vd"+string('a'+number), ""
+	}
 	tick := time.NewTicker(diskPoll)
 	defer tick.Stop()
 	deadline := time.After(diskTimeout)
@@ -76,7 +81,7 @@ func mountDisk(device, at string) error {
 			return fmt.Errorf("no disk %s after %s", device, diskTimeout)
 		}
 	}
-	if err := unix.Mount(device, at, "ext4", unix.MS_RDONLY, "dax=always"); err != nil {
+	if err := unix.Mount(device, at, "ext4", unix.MS_RDONLY, options); err != nil {
 		return fmt.Errorf("mounting %s: %w", device, err)
 	}
 	return nil

@@ -30,7 +30,7 @@ func ChooseAccelerator(ctx context.Context, want Accelerator, dir cache.Dir, ker
 	if want != Auto {
 		return want, nil
 	}
-	if unix.Access("/dev/kvm", unix.R_OK|unix.W_OK) != nil {
+	if kernel.Architecture == machine.ARM64 || unix.Access("/dev/kvm", unix.R_OK|unix.W_OK) != nil {
 		return Emulation, nil
 	}
 	var host unix.Utsname

@@ -43,7 +43,11 @@ func WriteInitrd(file string, kernel machine.Kernel, agent string, boot node.Boo
 	}
 	archive := NewArchive(out)
 	archive.File(agent, "/init")
-	archive.BootModules(kernel, "virtio_pci", "virtio_pmem", "nd_pmem", "virtio_net", "virtio_console", "virtio_rng", "overlay")
+	disks := []string{"virtio_pci", "virtio_pmem", "nd_pmem"}
+	if kernel.Architecture == machine.ARM64 {
+		disks = []string{"virtio_pci", "virtio_blk"}
+	}
+	archive.BootModules(kernel, append(disks, "virtio_net", "virtio_console", "virtio_rng", "overlay")...)
 	archive.Bytes(encoded, node.BootFile, 0o600)
 	archive.Dir(node.Overlay)
 	for name, content := range overlay {

@@ -48,7 +48,7 @@ type Config struct {
 	Parameters string
 	// Console is the file that receives the output of the kernel and /init.
 	Console string
-	// Disks are images that the guest finds as /dev/pmem0 and so on.
+	// Disks are images that the guest finds as /dev/pmem0 and so on, or on arm64 as /dev/vda.
 	Disks []Disk
 	NICs  []NIC
 	// Ports are virtio-serial ports; the guest finds them by name.
@@ -99,7 +99,7 @@ type Port struct {
 // Packages returns the Debian packages that are needed to boot a guest.
 func Packages() []machine.Need {
 	return []machine.Need{
-		{File: "qemu-system-x86_64", Package: "qemu-system-x86"},
+		machine.GuestArchitecture().Emulator(),
 		{File: "/bin/busybox", Package: "busybox-static"},
 	}
 }
@@ -109,6 +109,9 @@ func Packages() []machine.Need {
 // five times as long, and starting a program twice as long. LA57 adds a level to each page table
 // walk. With AES, Go uses it to hash map keys, which makes maps twice as slow.
 func (c Config) emulatedCPU() string {
+	if c.Kernel.Architecture == machine.ARM64 {
+		return "cortex-a72" // That of a Raspberry Pi 4. Later ones authenticate pointers, which is slow too.
+	}
 	features := "+rdrand,+popcnt"
 	// These speed up TLS, but Linux 6.12 and later do not boot with them on QEMU 7.2.
 	if strings.HasPrefix(c.Kernel.Release, "6.1.") {
@@ -117,11 +120,11 @@ func (c Config) emulatedCPU() string {
 	return "qemu64," + features + ",model-id=QEMU TCG CPU"
 }
 
-// Arguments returns the arguments for qemu-system-x86_64.
+// Arguments returns the arguments for the emulator of the kernel's architecture.
 func (c Config) Arguments() []string {
 	args := []string{
 		"-nodefaults", "-no-user-config", "-display", "none", "-monitor", "none", "-no-reboot",
-		"-smp", strconv.Itoa(c.cpus()), "-m", c.memory(),
+		"-smp", strconv.Itoa(c.cpus()),
 		"-serial", "file:" + c.Console,
 		"-kernel", c.Kernel.Image, "-initrd", c.Initrd,
 		"-append", c.kernelParameters(),
@@ -139,11 +142,7 @@ func (c Config) Arguments() []string {
 	default:
 		args = append(args, "-accel", "tcg,thread=multi", "-cpu", c.emulatedCPU())
 	}
-	for i, disk := range c.Disks {
-		args = append(args,
-			"-object", fmt.Sprintf("memory-backend-file,id=disk%d,share=off,mem-path=%s,size=%d", i, disk.Path, disk.Size),
-			"-device", fmt.Sprintf("virtio-pmem-pci,memdev=disk%d", i))
-	}
+	args = append(args, c.board()...)
 	for i, nic := range c.NICs {
 		args = append(args,
 			"-netdev", fmt.Sprintf("tap,id=%s,ifname=%s,script=no,downscript=no", nicName(i), nic.Tap),
@@ -159,6 +158,25 @@ func (c Config) Arguments() []string {
 		args = append(args,
 			"-chardev", withID(port.Backend, fmt.Sprintf("port%d", i)),
 			"-device", fmt.Sprintf("virtserialport,chardev=port%d,name=%s", i, port.Name))
+	}
+	return args
+}
+
+// board returns the arguments for the machine type, its memory and its disks.
+func (c Config) board() []string {
+	// QEMU 7.2 has no virtio-pmem for arm64.
+	if c.Kernel.Architecture == machine.ARM64 {
+		args := []string{"-machine", "virt", "-m", strconv.Itoa(c.MemoryMiB)}
+		for _, disk := range c.Disks {
+			args = append(args, "-drive", "if=virtio,format=raw,readonly=on,file="+disk.Path)
+		}
+		return args
+	}
+	args := []string{"-m", c.memory()}
+	for i, disk := range c.Disks {
+		args = append(args,
+			"-object", fmt.Sprintf("memory-backend-file,id=disk%d,share=off,mem-path=%s,size=%d", i, disk.Path, disk.Size),
+			"-device", fmt.Sprintf("virtio-pmem-pci,memdev=disk%d", i))
 	}
 	return args
 }
@@ -186,7 +204,9 @@ func (c Config) kernelParameters() string {
 	// panic=-1 reboots on a panic, and -no-reboot turns that into an exit. Log level 5 includes the
 	// stack traces of a lockup.
 	parameters := "console=ttyS0 panic=-1 loglevel=5"
-	if c.Accelerator != KVM {
+	if c.Kernel.Architecture == machine.ARM64 {
+		parameters += " console=ttyAMA0 mitigations=off init_on_alloc=0 lsm="
+	} else if c.Accelerator != KVM {
 		// By default the kernel distrusts an emulated TSC and reads a slower emulated clock, and it
 		// mitigates flaws that an emulated CPU does not have. On a busy host its timer check would
 		// panic. init_on_alloc clears most memory twice.

@@ -19,7 +19,7 @@ func UnpackProgramOf(ctx context.Context, dir cache.Dir, suite, name string, pro
 			return err
 		}
 		defer os.RemoveAll(tree)
-		if err := unpackFromSuite(ctx, suite, name, tree); err != nil {
+		if err := unpackFromSuite(ctx, suite, AMD64, tree, name); err != nil {
 			return err
 		}
 		libraries := filepath.Join(tree, "usr/lib", multiarchDir)
@@ -48,8 +48,8 @@ func UnpackProgramOf(ctx context.Context, dir cache.Dir, suite, name string, pro
 	return Bundle{Dir: root, program: filepath.Base(programs[0])}, nil
 }
 
-func unpackFromSuite(ctx context.Context, suite, name, tree string) error {
-	options, err := privateSources(ctx, suite, tree)
+func unpackFromSuite(ctx context.Context, suite string, arch Architecture, tree string, names ...string) error {
+	options, err := privateSources(ctx, suite, arch, tree)
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,8 @@ func unpackFromSuite(ctx context.Context, suite, name, tree string) error {
 	if err := aptGet(ctx, "", append(options, "update")...); err != nil {
 		return err
 	}
-	if err := aptGet(ctx, "", append(options, "install", "-y", "--no-install-recommends", "--download-only", name)...); err != nil {
+	options = append(options, "install", "-y", "--no-install-recommends", "--download-only")
+	if err := aptGet(ctx, "", append(options, names...)...); err != nil {
 		return err
 	}
 	return unpackAll(ctx, tree, tree)
@@ -72,7 +73,7 @@ func UnpackPackagesOf(ctx context.Context, dir cache.Dir, suite string, names ..
 			return err
 		}
 		defer os.RemoveAll(download)
-		options, err := privateSources(ctx, suite, download)
+		options, err := privateSources(ctx, suite, AMD64, download)
 		if err != nil {
 			return err
 		}

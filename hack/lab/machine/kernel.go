@@ -22,7 +22,8 @@ type Kernel struct {
 	// Image is the file to boot.
 	Image string
 	// Modules is the directory lib/modules/Release, including depmod's output.
-	Modules string
+	Modules      string
+	Architecture Architecture
 }
 
 // ChosenKernel returns a kernel, unpacked in the cache. An empty choice means DefaultChoice. A cached
@@ -32,7 +33,11 @@ func ChosenKernel(ctx context.Context, choice Choice, dir cache.Dir, progress io
 	if err != nil {
 		return Kernel{}, err
 	}
-	root, err := dir.Fill(ctx, "kernel-"+suite, func(draft string) error { return unpackKernel(ctx, suite, draft, progress) })
+	suffix, err := GuestArchitecture().suffix()
+	if err != nil {
+		return Kernel{}, err
+	}
+	root, err := dir.Fill(ctx, "kernel-"+suite+suffix, func(draft string) error { return unpackKernel(ctx, suite, draft, progress) })
 	if err != nil {
 		return Kernel{}, fmt.Errorf("getting a kernel for the guests: %w", err)
 	}
@@ -42,9 +47,10 @@ func ChosenKernel(ctx context.Context, choice Choice, dir cache.Dir, progress io
 	}
 	release := strings.TrimPrefix(filepath.Base(images[0]), "vmlinuz-")
 	return Kernel{
-		Release: release,
-		Image:   images[0],
-		Modules: filepath.Join(root, "lib", "modules", release),
+		Release:      release,
+		Image:        images[0],
+		Modules:      filepath.Join(root, "lib", "modules", release),
+		Architecture: GuestArchitecture(),
 	}, nil
 }
 

@@ -11,9 +11,9 @@ import (
 	"strings"
 )
 
-// kernelPackage is the metapackage of a suite's kernel. The cloud flavor has IPVS and all virtio
+// kernelPackage returns the metapackage of a suite's kernel. The cloud flavor has IPVS and all virtio
 // drivers, at a tenth of the size of the full kernel.
-const kernelPackage = "linux-image-cloud-amd64"
+func kernelPackage() string { return "linux-image-cloud-" + string(GuestArchitecture()) }
 
 // unpackKernel downloads the kernel of a Debian suite with private apt sources and lists, so that
 // the host's apt never installs anything from that suite.
@@ -23,7 +23,7 @@ func unpackKernel(ctx context.Context, suite, dir string, progress io.Writer) er
 		return fmt.Errorf("creating a directory for apt's lists: %w", err)
 	}
 	defer os.RemoveAll(aptDir)
-	options, err := privateSources(ctx, suite, aptDir)
+	options, err := privateSources(ctx, suite, GuestArchitecture(), aptDir)
 	if err != nil {
 		return err
 	}
@@ -31,9 +31,9 @@ func unpackKernel(ctx context.Context, suite, dir string, progress io.Writer) er
 	if err := aptGet(ctx, "", append(options, "update")...); err != nil {
 		return fmt.Errorf("updating the package lists of %s: %w", suite, err)
 	}
-	depends, err := Run(ctx, "", "apt-cache", append(options, "depends", "--important", kernelPackage)...)
+	depends, err := Run(ctx, "", "apt-cache", append(options, "depends", "--important", kernelPackage())...)
 	if err != nil {
-		return fmt.Errorf("listing the dependencies of %s: %w", kernelPackage, err)
+		return fmt.Errorf("listing the dependencies of %s: %w", kernelPackage(), err)
 	}
 	real, err := imagePackage(depends)
 	if err != nil {
@@ -75,7 +75,7 @@ func unpackKernel(ctx context.Context, suite, dir string, progress io.Writer) er
 
 // privateSources writes a source list for a suite on the host's Debian mirror, and returns the
 // options that make apt use only that list.
-func privateSources(ctx context.Context, suite, dir string) ([]string, error) {
+func privateSources(ctx context.Context, suite string, arch Architecture, dir string) ([]string, error) {
 	if err := updateLists(ctx); err != nil {
 		return nil, err
 	}
@@ -98,6 +98,7 @@ func privateSources(ctx context.Context, suite, dir string) ([]string, error) {
 	for _, option := range []string{
 		"Dir::Etc::SourceList=" + sources, "Dir::Etc::SourceParts=/dev/null", "Dir::State::Lists=" + lists,
 		"Dir::Cache::pkgcache=", "Dir::Cache::srcpkgcache=", "Acquire::Languages=none",
+		"APT::Architecture=" + string(arch), "APT::Architectures=" + string(arch),
 	} {
 		options = append(options, "-o", option)
 	}
@@ -174,7 +175,7 @@ func imagePackage(depends string) (string, error) {
 			return name, nil
 		}
 	}
-	return "", fmt.Errorf("apt offers no package %s", kernelPackage)
+	return "", fmt.Errorf("apt offers no package %s", kernelPackage())
 }
 
 // runDepmod writes the dependency files of the unpacked modules.

@@ -37,7 +37,7 @@ func debian() map[string][]string {
 		"nftables":  {"/usr/sbin/nft"},
 		"iproute2":  {"/bin/ip", "/bin/ss", "/sbin/bridge", "/sbin/tc"},
 		"ipvsadm":   {"/sbin/ipvsadm"},
-		"ipset":     {"/sbin/ipset"},
+		"ipset":     {"/usr/sbin/ipset"},
 		"conntrack": {"/usr/sbin/conntrack"},
 		"tcpdump":   {"/usr/bin/tcpdump"},
 		// BusyBox's static wget crashes in glibc's resolver, which is loaded dynamically.
@@ -103,8 +103,9 @@ func (b *builder) build(ctx context.Context) (string, error) {
 }
 
 type builder struct {
-	tools  *toolchain.Toolchain
-	kernel machine.Kernel
+	tools    *toolchain.Toolchain
+	kernel   machine.Kernel
+	userland machine.Userland
 	// files maps paths on the host to paths on the disk.
 	files map[string]string
 }
@@ -121,19 +122,22 @@ func (b *builder) cacheKey(ctx context.Context) (string, error) {
 	return cache.Key(append(slices.Sorted(maps.Keys(b.files)), layout, b.kernel.Release, versions)...), nil
 }
 
-func (b *builder) stage(ctx context.Context, tree string) error {
+func (b *builder) stage(ctx context.Context, tree string) (err error) {
+	if b.userland, err = machine.GuestUserland(ctx, b.tools.Cache, b.tools.Progress, Needs()...); err != nil {
+		return err
+	}
 	if err := layOut(tree); err != nil {
 		return err
 	}
 	for from, to := range b.files {
-		if err := stageProgram(ctx, tree, from, to); err != nil {
+		if err := b.stageProgram(ctx, tree, from, to); err != nil {
 			return err
 		}
 	}
 	if err := b.stageDebian(ctx, tree); err != nil {
 		return err
 	}
-	if err := stageBusybox(ctx, tree); err != nil {
+	if err := b.stageBusybox(ctx, tree); err != nil {
 		return err
 	}
 	return copyTree(b.kernel.Modules, filepath.Join(tree, "usr/lib/modules", b.kernel.Release), guest.KeepModule)
@@ -171,28 +175,28 @@ func layOut(tree string) error {
 }
 
 // stageProgram copies a program and its shared libraries.
-func stageProgram(ctx context.Context, tree, from, to string) error {
-	libraries, err := machine.Libraries(ctx, from)
+func (b *builder) stageProgram(ctx context.Context, tree, from, to string) error {
+	libraries, err := b.userland.Libraries(ctx, from)
 	for _, library := range libraries {
-		err = errors.Join(err, copyFile(library, filepath.Join(tree, library)))
+		err = errors.Join(err, copyFile(b.userland.Path(library), filepath.Join(tree, library)))
 	}
-	return errors.Join(err, copyFile(from, filepath.Join(tree, to)))
+	return errors.Join(err, copyFile(b.userland.Path(from), filepath.Join(tree, to)))
 }
 
 func (b *builder) stageDebian(ctx context.Context, tree string) error {
 	for _, programs := range debian() {
 		for _, program := range programs {
-			if err := stageProgram(ctx, tree, program, program); err != nil {
+			if err := b.stageProgram(ctx, tree, program, program); err != nil {
 				return err
 			}
 		}
 	}
-	plugins, err := filepath.Glob("/usr/lib/*/xtables/*.so")
+	plugins, err := filepath.Glob(b.userland.Path("/usr/lib/*/xtables/*.so"))
 	if err != nil {
 		return err
 	}
 	for _, plugin := range plugins {
-		if err := copyFile(plugin, filepath.Join(tree, plugin)); err != nil {
+		if err := copyFile(plugin, filepath.Join(tree, strings.TrimPrefix(plugin, string(b.userland)))); err != nil {
 			return err
 		}
 	}
@@ -205,8 +209,8 @@ func (b *builder) stageDebian(ctx context.Context, tree string) error {
 }
 
 // stageBusybox links a BusyBox applet for every command that is still missing, including modprobe.
-func stageBusybox(ctx context.Context, tree string) error {
-	if err := copyFile("/bin/busybox", filepath.Join(tree, "bin/busybox")); err != nil {
+func (b *builder) stageBusybox(ctx context.Context, tree string) error {
+	if err := copyFile(b.userland.Path("/bin/busybox"), filepath.Join(tree, "bin/busybox")); err != nil {
 		return err
 	}
 	applets, err := machine.Run(ctx, "", "/bin/busybox", "--list-full")

@@ -16,10 +16,11 @@ import (
 const progressInterval = 20 * time.Second
 
 // compile runs the go command, and condenses the package list of -v into periodic progress lines.
-func compile(ctx context.Context, progress io.Writer, name, dir, cgo string, args []string) error {
+func compile(ctx context.Context, progress io.Writer, name, dir, cgo string, args []string, env ...string) error {
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "CGO_ENABLED="+cgo, "GOWORK=off")
+	cmd.Env = append(cmd.Env, env...)
 	stderr, err := cmd.StderrPipe()
 	if err != nil {
 		return fmt.Errorf("running go build: %w", err)

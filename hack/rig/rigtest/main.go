@@ -144,11 +144,11 @@ func (o Options) addFiles(ctx context.Context, files map[string]string) (err err
 	if o.File != "" {
 		files[filepath.Base(o.File)] = o.File
 	}
-	if files["test"], err = os.Executable(); err != nil || !o.Kubectl {
-		return err
-	}
 	tools, err := toolchain.New(os.Stdout)
 	if err != nil {
+		return err
+	}
+	if files["test"], err = testBinary(ctx, tools); err != nil || !o.Kubectl {
 		return err
 	}
 	assets, err := tools.Assets(ctx)
@@ -157,6 +157,17 @@ func (o Options) addFiles(ctx context.Context, files map[string]string) (err err
 	}
 	files["kubectl"], err = filepath.EvalSymlinks(filepath.Join(assets, "kubectl"))
 	return err
+}
+
+// testBinary returns this program, built for the guest's architecture.
+func testBinary(ctx context.Context, tools *toolchain.Toolchain) (string, error) {
+	self, err := os.Executable()
+	if err != nil || machine.GuestArchitecture() == machine.AMD64 {
+		return self, err
+	}
+	// go test removes this directory.
+	file := self + "." + string(machine.GuestArchitecture())
+	return file, tools.OwnTest(ctx, "rig", file)
 }
 
 // tuneGuest changes the guest's kernel. It must never run on a native rig, whose kernel is this machine's.
