@@ -356,5 +356,5 @@ image: ## Build the image for amd64 and arm64 as out/image, and for this host as
 	@hack/progress.sh image $(GO) run ./hack/image -o $(OUT)/image.tar -layout $(OUT)/image $(if $(ARCH),-arch $(ARCH) -layout-arch $(ARCH))
 
 .PHONY: release
-release: ## Build all artifacts of VERSION=v0.4.0 into out/release. REGISTRY=HOST/PATH also pushes the image.
-	$(GO) run ./hack/release -version '$(VERSION)' -registry '$(REGISTRY)' -download-url '$(DOWNLOAD_URL)'
+release: ## Build all artifacts of VERSION=v0.4.0 into out/release. REGISTRY=HOST/PATH also pushes the image and the chart.
+	$(GO) run ./hack/release -version '$(VERSION)' -o '$(RELEASE)' -registry '$(REGISTRY)' -download-url '$(DOWNLOAD_URL)'

@@ -1,12 +1,13 @@
-# Builds the artifacts of a tag and attaches them to the run. It publishes nothing.
+# Publishes a tag. docs/dev/releasing.md describes the result.
 name: Release
 on:
   push:
     tags: ["v*"]
 permissions:
-  contents: read
+  contents: write
+  packages: write
 jobs:
-  build:
+  publish:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     steps:
@@ -14,8 +15,8 @@ jobs:
     - uses: actions/setup-go@v6
       with:
         go-version: "1.26"
-    - run: make release VERSION="$GITHUB_REF_NAME"
-    - uses: actions/upload-artifact@v4
-      with:
-        name: release
-        path: out/release/
+    - env:
+        GH_TOKEN: ${{ github.token }}
+      run: |
+        docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+        hack/publish.sh "$GITHUB_REF_NAME" ghcr.io "$GITHUB_REPOSITORY"

@@ -17,10 +17,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/google/go-containerregistry/pkg/v1/remote"
 
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
@@ -52,7 +50,7 @@ type release struct {
 func main() {
 	version := flag.String("version", "", "version of the release, such as v0.4.0")
 	out := flag.String("o", "", "output `directory` (default out/release/VERSION)")
-	registry := flag.String("registry", "", "registry and path to push the image to, such as registry.example.com/team")
+	registry := flag.String("registry", "", "registry and path to push the image and the chart to, such as registry.example.com/team")
 	url := flag.String("download-url", "", "`URL` under which you will publish the files, for the krew manifest")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -85,8 +83,7 @@ func (r *release) run(ctx context.Context, registry, out string) (err error) {
 	if err := r.write(out); err != nil || registry == "" {
 		return err
 	}
-	fmt.Println("pushing", r.image)
-	return remote.WriteIndex(r.image, r.index, remote.WithContext(ctx), remote.WithAuthFromKeychain(authn.DefaultKeychain))
+	return r.push(ctx, filepath.Join(out, r.chartFile()))
 }
 
 func (r *release) build(ctx context.Context) (err error) {
@@ -115,7 +112,7 @@ func (r *release) write(out string) error {
 
 // tool runs a pinned tool in the checkout, with additional environment variables.
 func (r *release) tool(ctx context.Context, env []string, tool string, args ...string) (string, error) {
-	path, err := r.tools.Ensure(ctx, tool)
+	path, err := r.tools.Program(ctx, tool)
 	if err != nil {
 		return "", err
 	}

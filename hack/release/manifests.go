@@ -22,6 +22,10 @@ func (f files) replace(name, old, replacement string) error {
 	return nil
 }
 
+func (r *release) chartFile() string {
+	return "lvs-operator-" + strings.TrimPrefix(r.version, "v") + ".tgz"
+}
+
 // buildChart packs the chart itself, because helm package cannot change the default image.
 func (r *release) buildChart(context.Context) error {
 	chart, err := readTree(filepath.Join(r.tools.Root, "charts", "lvs-operator"), "lvs-operator")
@@ -38,7 +42,7 @@ func (r *release) buildChart(context.Context) error {
 	); err != nil {
 		return err
 	}
-	r.artifacts["lvs-operator-"+version+".tgz"], err = chart.tarGzip()
+	r.artifacts[r.chartFile()], err = chart.tarGzip()
 	return err
 }
 

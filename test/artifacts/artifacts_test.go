@@ -37,7 +37,7 @@ func sh(t *testing.T, script string, tools ...string) string {
 	t.Helper()
 	chain, path := must(toolchain.New(t.Output())), os.Getenv("PATH")
 	for _, tool := range tools {
-		path = filepath.Dir(must(chain.Ensure(t.Context(), tool))) + ":" + path
+		path = filepath.Dir(must(chain.Program(t.Context(), tool))) + ":" + path
 	}
 	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", script)
 	cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "PATH="+path, "SOURCE="+chain.Root, "RELEASE="+*dir, "VERSION="+filepath.Base(*dir))
@@ -64,13 +64,25 @@ func TestSecondBuildIsIdentical(t *testing.T) {
 		`make release VERSION="$VERSION"; diff -r "$RELEASE" "out/release/$VERSION"`)
 }
 
-func TestPush(t *testing.T) {
+// fakeGitHub stands in for gh release create, and keeps the attached files.
+const fakeGitHub = `#!/bin/sh
+for argument; do if [ -f "$argument" ]; then cp "$argument" "$ATTACHED"; fi; done`
+
+// TestPublish runs the release workflow's script.
+func TestPublish(t *testing.T) {
 	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	defer server.Close()
 	prefix := server.Listener.Addr().String() + "/team"
-	images := sh(t, `go -C "$SOURCE" run ./hack/release -version "$VERSION" -o "$PWD" -registry `+prefix+` >/dev/null
+	images := sh(t, `mkdir bin attached pulled; export ATTACHED=$PWD/attached PATH=$PWD/bin:$PATH
+		printf '%s' '`+fakeGitHub+`' >bin/gh; chmod +x bin/gh
+		OUT=$PWD/out "$SOURCE/hack/publish.sh" "$VERSION" `+server.Listener.Addr().String()+` Team/lvs >/dev/null
+		chart="oci://`+prefix+`/charts/lvs-operator --version ${VERSION#v} --plain-http"
+		helm pull $chart --destination pulled &>/dev/null
+		cd attached; sha256sum --check --quiet checksums.txt; cmp lvs-operator-*.tgz ../pulled/*
+		grep -q "/Team/lvs/releases/download/$VERSION/" lvs.yaml
 		helm lint --quiet lvs-operator-*.tgz
-		(helm template lvs-operator-*.tgz --set services.enabled=true; cat install.yaml uninstall.yaml) | grep -E '^ +image: ' | tr -d '" ' | sort -u`, "helm")
+		helm template $chart --set services.enabled=true >rendered.yaml 2>/dev/null
+		grep -hE '^ +image: ' rendered.yaml install.yaml uninstall.yaml | tr -d '" ' | sort -u`, "helm")
 	if want := "image:" + prefix + "/lvs-operator:VERSION\n"; images != want {
 		t.Errorf("the chart and the manifests use %q, want %q", images, want)
 	}

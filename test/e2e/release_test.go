@@ -5,6 +5,9 @@ package e2e
 import (
 	"flag"
 	"fmt"
+	"io"
+	"log"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,29 +15,48 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-containerregistry/pkg/registry"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
+	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
 	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
 )
 
 var releaseDir = flag.String("release", "", "absolute path of out/release/VERSION")
 
-// TestRelease uses nothing but the files of a release, in a directory outside the checkout.
+// publish builds the release again, for a registry on loopback. It returns the directory of the files, and the chart's URL.
+func publish(t *testing.T, version string) (dir, chart string) {
+	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
+	t.Cleanup(server.Close)
+	dir = t.TempDir()
+	prefix := server.Listener.Addr().String() + "/team"
+	_, err := machine.Run(t.Context(), "../..", "go", "run", "./hack/release", "-version", version, "-o", dir, "-registry", prefix)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir, "oci://" + prefix + "/charts/lvs-operator"
+}
+
+// TestRelease uses nothing but the published chart and the files of a release, in a directory outside the checkout.
+// The nodes cannot reach the registry, so they import the image under the name that the chart gives it.
 func TestRelease(t *testing.T) {
+	version := filepath.Base(*releaseDir)
+	dir, chart := publish(t, version)
 	nodes := cluster.Defaults(*labName)
 	nodes.Directors, nodes.Pods = 1, []cluster.PodNetwork{cluster.PodsRouted}
-	s, dir, version := newLab(t, nodes), t.TempDir(), filepath.Base(*releaseDir)
+	s := newLab(t, nodes)
 	sh := userShell(t, s, dir)
-	sh(`cp "`+*releaseDir+`"/* .; tar xf kubectl-lvs_*_linux_amd64.tar.gz; kubectl lvs check --`+serviceRange, "Linux nodes are Ready")
+	sh(`tar xf kubectl-lvs_*_linux_amd64.tar.gz; kubectl lvs check --`+serviceRange, "Linux nodes are Ready")
 	if err := s.lab.Load(t.Context(), filepath.Join(dir, "lvs-operator_"+version+"_image.oci.tar")); err != nil {
 		t.Fatal(err)
 	}
 	sh(`kubectl create namespace ` + deploy.Namespace + `; kubectl apply --dry-run=server -f install.yaml -f uninstall.yaml
-		helm install lvs-operator lvs-operator-*.tgz --namespace ` + deploy.Namespace + ` --wait --timeout 10m --set apiServer.host=10.99.0.1,` + serviceRange +
+		helm install lvs-operator ` + chart + ` --version ` + version[1:] + ` --plain-http --create-namespace \
+		--namespace ` + deploy.Namespace + ` --wait --timeout 10m --set apiServer.host=10.99.0.1,` + serviceRange +
 		` --set 'pool.allow[0].addresses={192.168.11.200},pool.allow[0].realServers={` + rs1 + `}'`)
 
 	pods := deploy.Farm("shop", worker, 1)
@@ -72,7 +94,7 @@ func userShell(t *testing.T, s *suite, dir string) func(script string, texts ...
 	}
 	path := dir + ":" + os.Getenv("PATH")
 	for _, tool := range []string{"helm", "kubectl"} {
-		program, err := tools.Ensure(t.Context(), tool)
+		program, err := tools.Program(t.Context(), tool)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -100,3 +100,15 @@ func (t *Toolchain) fromConda(ctx context.Context, packages ...string) string {
 	}
 	return filepath.Join(dir, "env", "bin")
 }
+
+// Program is like Ensure, but prefers the prebuilt Helm and kubectl.
+func (t *Toolchain) Program(ctx context.Context, name string) (string, error) {
+	switch name {
+	case "helm":
+		return t.Helm(ctx)
+	case "kubectl":
+		return t.Asset(ctx, name)
+	default:
+		return t.Ensure(ctx, name)
+	}
+}
