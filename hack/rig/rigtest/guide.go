@@ -1,7 +1,9 @@
 package rigtest
 
 import (
+	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -14,10 +16,32 @@ import (
 // bgpGuide is docs/guides/bgp.md in the guest.
 const bgpGuide = network.BinDir + "/bgp.md"
 
+// SizingGuide is docs/guides/sizing.md in the guest.
+const SizingGuide = network.BinDir + "/sizing.md"
+
 // GuideExample returns the first code block of a language in the manual's page on BGP.
 func GuideExample(t *testing.T, language string) string {
 	t.Helper()
 	return CodeBlock(t, bgpGuide, language)
+}
+
+// GuideSection returns the BGP settings and the configuration of BIRD that follow a heading of the same page.
+func GuideSection(t *testing.T, heading string) (settings *v1alpha1.BGP, bird string) {
+	t.Helper()
+	page, err := os.ReadFile(bgpGuide)
+	Must(t, err)
+	_, section, _ := strings.Cut(string(page), "# "+heading+"\n")
+	file := filepath.Join(t.TempDir(), "section.md")
+	Must(t, os.WriteFile(file, []byte(section), 0o600))
+	return bgpValues(t, file), CodeBlock(t, file, "bird")
+}
+
+// FollowGuide runs a guide's block "sh NAME" as the administrator. It needs Options.Kubectl. The low priority
+// stands for another computer.
+func FollowGuide(t *testing.T, file, name, variables string) {
+	t.Helper()
+	const script = "set -e; cd /run; renice -n 19 -p $$; export HOME=/run PATH=$PATH:%s KUBECONFIG=%s %s\n%s"
+	Sh(t, "", fmt.Sprintf(script, network.BinDir, network.Kubeconfig("admin"), variables, CodeBlock(t, file, "sh "+name)))
 }
 
 // GuideBGP returns the BGP settings of the chart values in the same page.

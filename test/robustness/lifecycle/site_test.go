@@ -152,11 +152,9 @@ func (s *site) awaitSynced() {
 	}
 }
 
-// followGuide runs a code block of docs/guides/backup.md. The low priority stands for another computer.
+// followGuide runs a code block of docs/guides/backup.md.
 func (s *site) followGuide(block, variables string) {
-	commands := rigtest.CodeBlock(s.t, network.BinDir+"/backup.md", "sh "+block)
-	const script = "set -e; cd /run; renice -n 19 -p $$; export HOME=/run PATH=$PATH:%s KUBECONFIG=%s %s\n%s"
-	rigtest.Sh(s.t, "", fmt.Sprintf(script, network.BinDir, network.Kubeconfig("admin"), variables, commands))
+	rigtest.FollowGuide(s.t, network.BinDir+"/backup.md", block, variables)
 }
 
 func pick[T any](s *site, from []T) T { return from[s.random.IntN(len(from))] }
