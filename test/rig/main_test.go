@@ -18,7 +18,9 @@ import (
 // checkpointDelay is longer than a director takes to store a change.
 const checkpointDelay = 3 * time.Second
 
-func TestMain(m *testing.M) { rigtest.Main(m, rigtest.Options{File: "../released/testdata"}) }
+func TestMain(m *testing.M) {
+	rigtest.Main(m, rigtest.Options{File: "../released/testdata", Kubectl: true})
+}
 
 // wantNoFailures fails the test unless requests were sent and all were answered.
 func wantNoFailures(t *testing.T, sum load.Summary) {
