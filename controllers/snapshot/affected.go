@@ -82,7 +82,7 @@ func (c *Cluster) update(ctx context.Context, object client.Object, exists bool)
 		}
 	case *corev1.Node, *v1alpha1.Director, *v1alpha1.RealServerNode:
 		change := c.Nodes.update(object, exists)
-		affected.Pool = change.marksPool
+		affected.Pool = change.wholePool
 		c.addForNodeChange(ctx, affected.Keys, name, change)
 	}
 	return affected

@@ -54,8 +54,8 @@ type nodeChange struct {
 	reserved []netip.Addr
 	// directors are the old and the new version of a director that changed.
 	directors []directorInfo
-	// marksPool is a pool that started or stopped using firewall marks.
-	marksPool string
+	// wholePool is a pool whose networks changed, or that started or stopped using firewall marks.
+	wholePool string
 	// rerouted are the nodes for which the way to any of their pods may have changed.
 	rerouted []string
 	// networks is set if the node's networks changed.
@@ -233,7 +233,7 @@ func (n *NodeStore) updateAgent(node *v1alpha1.RealServerNode, exists bool) node
 func (n *NodeStore) updateDirector(director *v1alpha1.Director, exists bool) nodeChange {
 	old, existed := n.directors[director.Name]
 	pool := director.Spec.DirectorPoolName
-	neededMarks := n.directorsOf(pool).needsMarks
+	before := n.directorsOf(pool)
 	var info directorInfo
 	if exists {
 		info = parseDirector(director)
@@ -246,8 +246,10 @@ func (n *NodeStore) updateDirector(director *v1alpha1.Director, exists bool) nod
 	}
 	n.byPool = nil
 	change := nodeChange{directors: []directorInfo{old, info}}
-	if n.directorsOf(pool).needsMarks != neededMarks {
-		change.marksPool = pool
+	after := n.directorsOf(pool)
+	sameNetworks := slices.Equal(before.subnets, after.subnets) && slices.Equal(before.secondary, after.secondary)
+	if before.needsMarks != after.needsMarks || !sameNetworks {
+		change.wholePool = pool
 	}
 	return change
 }

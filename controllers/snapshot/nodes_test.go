@@ -70,11 +70,11 @@ func TestNodeStoreReportsWhenPoolChangesToMarks(t *testing.T) {
 	}
 	store := NewNodeStore()
 	got := []string{
-		store.update(ipvs("lb-1"), true).marksPool, store.update(ipvs("lb-2"), true).marksPool,
-		store.update(ipvs("lb-1"), false).marksPool, store.update(ipvs("lb-2"), false).marksPool,
+		store.update(ipvs("lb-1"), true).wholePool, store.update(ipvs("lb-2"), true).wholePool,
+		store.update(ipvs("lb-1"), false).wholePool, store.update(ipvs("lb-2"), false).wholePool,
 	}
 	if diff := cmp.Diff([]string{"default", "", "", "default"}, got); diff != "" {
-		t.Errorf("marksPool of each change (-want +got):\n%s", diff)
+		t.Errorf("wholePool of each change (-want +got):\n%s", diff)
 	}
 }
 

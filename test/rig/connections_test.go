@@ -163,7 +163,7 @@ func TestConnectionLimitOfOtherProtocols(t *testing.T) {
 	} {
 		address := netip.MustParseAddrPort(rigtest.HTTP(vip))
 		for _, protocol := range protocols {
-			time.Sleep(2 * time.Second) // The burst is available again.
+			time.Sleep(6 * time.Second) // The burst is available again, and the short-lived entries of SCTP have expired.
 			before := entries()
 			took := timed(func() { flood(t, protocol, address, attempts) })
 			time.Sleep(time.Second)

@@ -72,7 +72,7 @@ func TestDirectorLosesICMPOrItsRoute(t *testing.T) {
 	p.Serve(t, rigtest.Web("web", webVIP, func(spec *v1alpha1.VirtualServerSpec) { spec.RealServers = spec.RealServers[:1] }))
 	active := p.settle(t)
 	t.Run("a server that echoes only the standby moves nothing", func(t *testing.T) {
-		addTable(t, network.RS1, "limit", "type filter hook input priority 0; ip saddr "+active.IP()+" icmp type echo-request drop")
+		addTable(t, network.RS1, "loss", "type filter hook input priority 0; ip saddr "+active.IP()+" icmp type echo-request drop")
 		p.wantStableRoles(t, func() { time.Sleep(12 * time.Second) })
 	})
 	t.Run("a director without a route hands over", func(t *testing.T) {
