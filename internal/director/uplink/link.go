@@ -92,7 +92,13 @@ func toward(ctx context.Context, k LinkKernel, peer netip.Addr) (_ string, err e
 	} else if facts, err = k.Facts(ctx); len(facts.DefaultRoutes) > 0 {
 		reach = facts.DefaultRoutes[0]
 	}
-	if err == nil && (reach.Link == "" || reach.Local) {
+	if err == nil && reach.Local {
+		// The peer is a routing daemon on this node.
+		var networks netstate.Networks
+		networks, err = k.Networks(ctx)
+		reach.Link = networks.Of(peer).Link
+	}
+	if err == nil && reach.Link == "" {
 		err = errors.New("no interface leads to the first BGP peer; set spec.interface.name")
 	}
 	return reach.Link, err
