@@ -210,7 +210,7 @@ func couldUseMaglev(spec *v1alpha1.VirtualServerSpec) bool {
 		return c.Type == v1alpha1.HealthCheckAPIServer
 	})
 	return spec.Scheduler != v1alpha1.SchedulerMaglevHashing && spec.Persistence == nil && spec.Floating == nil &&
-		spec.ForwardingMethod != v1alpha1.ForwardingMethodNAT && !isControlPlane
+		spec.ForwardingMethod != v1alpha1.ForwardingMethodNAT && spec.ConnectionLimit == nil && !isControlPlane
 }
 
 // mayWriteToReplicas recognizes checked pods on the ports of MySQL, PostgreSQL, Redis and MongoDB. Hosts default to Stop.
