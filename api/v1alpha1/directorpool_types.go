@@ -162,18 +162,6 @@ type DirectorPoolSpec struct {
 	PassiveDetection PassiveDetection `json:"passiveDetection,omitempty"`
 }
 
-// Notify configures a webhook.
-type Notify struct {
-	// url receives a POST request with a JSON body for each event of a VirtualServer or Director,
-	// and for each role change. Example: http://10.0.0.9:8080/lvs. Delivery is asynchronous, with 5
-	// attempts of up to 5s each. Messages are dropped when more than 256 are queued.
-	// +kubebuilder:validation:MinLength=8
-	// +kubebuilder:validation:MaxLength=1024
-	// +kubebuilder:validation:XValidation:rule="isURL(self) && url(self).getScheme() in ['http', 'https'] && url(self).getHost() != ''",message="must be a URL that begins with http:// or https://"
-	// +required
-	URL string `json:"url,omitempty"`
-}
-
 // Interface identifies a network interface.
 type Interface struct {
 	// name is the name of the interface. It must be the same on every node of the pool.

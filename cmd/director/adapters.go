@@ -35,11 +35,7 @@ type member struct{ c *cluster }
 
 // Join implements directorcontroller.Member.
 func (m member) Join(pool v1alpha1.DirectorPool, nodeLabels map[string]string) {
-	url := ""
-	if pool.Spec.Notify != nil {
-		url = pool.Spec.Notify.URL
-	}
-	m.c.notifications.SetURL(url)
+	m.c.configureNotifications(pool.Spec.Notify)
 	settings := poolOf(pool)
 	settings.BGP = bgpOf(pool.Spec.BGP, nodeLabels)
 	m.c.director.Join(settings)

@@ -35,6 +35,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/staleflows"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/director/webhook"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
@@ -58,6 +59,7 @@ type cluster struct {
 	live client.Client
 	// notifications posts to the pool's spec.notify.url.
 	notifications *notify.Sender
+	webhook       *webhook.Reporter
 	// apiServer lists the known addresses of the API server.
 	apiServer []netip.Addr
 	// changed wakes the status writers, and siteChanged the planner.
@@ -97,6 +99,7 @@ func newCluster(ctx context.Context, o options, k *kernel.Client, log *slog.Logg
 	if err != nil {
 		return nil, fmt.Errorf("creating the Lease client: %w", err)
 	}
+	c.webhook = webhook.New(o.node, notified{c}, c.notifications)
 	c.director = director.New(c.directorConfig(k, log))
 	c.nat = natcheck.New(natcheck.Config{
 		Node: o.node, Plans: c.director.Plans.Worker.Store.TranslatedPlans, Statistics: k.IPVS().Statistics, Reach: c.director.Routes.Lookup,
@@ -132,7 +135,7 @@ func (c *cluster) directorConfig(k *kernel.Client, log *slog.Logger) director.Co
 		Workers:               c.workers,
 		StateDir:              o.stateDir,
 		ListDesired:           c.listDesired,
-		Changed:               func(key netstate.Key) { c.changed.Add(key) },
+		Changed:               c.vipChanged,
 		SiteChanged:           c.siteChanged.Notify,
 		MayTakeOver:           c.mayTakeOver,
 		RoleChanged:           c.notifyRoleChange,

@@ -1,16 +1,25 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"net/netip"
+	"slices"
 	"time"
 
 	_ "golang.org/x/crypto/x509roots/fallback" // The image has no certificate files for an https URL.
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
+	"github.com/lvs-operator/lvs-operator/internal/director/webhook"
+	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/notify"
 )
 
@@ -35,16 +44,22 @@ func (n notifyingRecorder) Eventf(regarding, related runtime.Object, eventtype, 
 	if err != nil {
 		return
 	}
+	var addresses []netip.Addr
+	if vs, ok := regarding.(*v1alpha1.VirtualServer); ok {
+		for _, key := range plan.Keys(vs) {
+			addresses = append(addresses, key.Addr)
+		}
+	}
 	n.c.notifications.Send(notify.Message{
 		Time: time.Now(), Pool: n.c.director.PoolName(), Director: n.c.options.node,
 		Kind: kind.Kind, Namespace: object.GetNamespace(), Name: object.GetName(),
-		Type: eventtype, Reason: reason, Message: fmt.Sprintf(note, args...),
+		Type: eventtype, Reason: reason, Message: fmt.Sprintf(note, args...), Addresses: addresses,
 	})
 }
 
 // notifyRoleChange posts a role change, like keepalived's notify_master and notify_backup. It works
 // without the API server.
-func (c *cluster) notifyRoleChange(pool string, t roles.Transition) {
+func (c *cluster) notifyRoleChange(pool string, groups int, t roles.Transition) {
 	reason := "Standby"
 	if t.Active {
 		reason = "Active"
@@ -52,5 +67,57 @@ func (c *cluster) notifyRoleChange(pool string, t roles.Transition) {
 	c.notifications.SendRoleChange(notify.Message{
 		Time: t.At, Pool: pool, Director: c.options.node, Kind: "Director", Name: c.options.node,
 		Type: "Normal", Reason: reason, Message: fmt.Sprintf("group %d: %s", t.Group, t.Reason),
+		ListAddresses: func() []netip.Addr {
+			return slices.DeleteFunc(notified{c}.VIPs(), func(vip netip.Addr) bool { return election.GroupOf(vip, groups) != t.Group })
+		},
 	})
+	c.webhook.RoleChanged()
+}
+
+// configureNotifications applies a pool's spec.notify, which may be nil.
+func (c *cluster) configureNotifications(spec *v1alpha1.Notify) {
+	spec = cmp.Or(spec, &v1alpha1.Notify{})
+	c.notifications.SetURL(spec.URL)
+	c.webhook.Configure(webhook.Options{
+		ActiveServers: spec.ActiveServers == v1alpha1.NotifyEnabled,
+		StateInterval: spec.StateInterval.Duration,
+	})
+}
+
+// vipChanged wakes the status writers and the webhook.
+func (c *cluster) vipChanged(key netstate.Key) {
+	c.changed.Add(key)
+	c.webhook.Changed(key.Addr)
+}
+
+// notified implements webhook.Director.
+type notified struct{ c *cluster }
+
+func (n notified) PoolName() string { return n.c.director.PoolName() }
+
+func (n notified) Leads(vip netip.Addr) bool {
+	return n.c.director.Role(n.c.director.Group(vip)).Leader
+}
+
+func (n notified) VIPs() (all []netip.Addr) {
+	for _, key := range n.c.director.Plans.Worker.Store.Managed() {
+		all = append(all, key.Addr)
+	}
+	slices.SortFunc(all, netip.Addr.Compare)
+	return all
+}
+
+func (n notified) ActiveServers(vip netip.Addr) (all []notify.ActiveServer) {
+	key := netstate.Key{Addr: vip}
+	desired, _ := n.c.director.Plans.Plan(key)
+	outcome, _ := n.c.director.Plans.Outcome(key)
+	seen := map[types.NamespacedName]bool{}
+	for service, owner := range desired.Owners {
+		if desired.Policy(service).Floating.Enabled && !seen[owner] {
+			seen[owner] = true
+			server := desired.ActiveServer(owner, outcome.State)
+			all = append(all, notify.ActiveServer{Namespace: owner.Namespace, Name: owner.Name, Address: vip, Server: server})
+		}
+	}
+	return all
 }

@@ -76,6 +76,10 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	notifyCtx, stopNotifying := context.WithCancel(context.WithoutCancel(ctx))
 	group.Go(func() error { defer stopNotifying(); cluster.director.Run(ctx); return nil })
 	group.Go(func() error { cluster.api.Run(ctx, log, cluster.cacheOptions, cluster.setup); return nil })
+	group.Go(func() error {
+		cluster.webhook.Run(notifyCtx)
+		return nil
+	})
 	group.Go(func() error { cluster.notifications.Run(notifyCtx); return nil })
 	traffic := liveData(o, cluster, client, log)
 	group.Go(func() error {

@@ -1226,6 +1226,25 @@ spec:
                   notify configures a webhook for events and role changes. It replaces keepalived's notify_*,
                   quorum_up and quorum_down scripts. If omitted, no notifications are sent.
                 properties:
+                  activeServers:
+                    description: |-
+                      activeServers set to Enabled adds a message with the reason ActiveServerChanged when a floating address
+                      moves to another server. The previous server may still be running. Defaults to Disabled.
+                    enum:
+                    - Enabled
+                    - Disabled
+                    type: string
+                  stateInterval:
+                    description: |-
+                      stateInterval is the time between each director's messages with the reason CurrentState, from which a
+                      receiver can recover what it has missed. By default there are none. The valid range is 5s to 1h.
+                    maxLength: 32
+                    pattern: ^([0-9]{1,9}(s|m|h))+$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be from 5s to 1h
+                      rule: duration(self) >= duration('5s') && duration(self) <=
+                        duration('1h')
                   url:
                     description: |-
                       url receives a POST request with a JSON body for each event of a VirtualServer or Director,

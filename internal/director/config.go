@@ -109,7 +109,7 @@ type Config struct {
 	// MayTakeOver is notified when the director suspects the active one, and when it becomes active.
 	MayTakeOver wakeup.Signal
 	// RoleChanged, if set, is called when the director becomes active or standby.
-	RoleChanged func(pool string, to roles.Transition)
+	RoleChanged func(pool string, groups int, to roles.Transition)
 	// Gossip creates a gossip instance. Nil disables gossip.
 	Gossip func(gossip.Config) (peers.Transport, error)
 	// KubeProxyExcludesVIPs means that kube-proxy in ipvs mode excludes the VIPs, so IPVS services

@@ -228,7 +228,7 @@ func (s *session) onTransition(t roles.Transition) {
 	s.director.cfg.Log.Info("Changed role",
 		"pool", s.name, "group", t.Group, "active", t.Active, "reason", t.Reason, "gap", t.Gap, "evidence", t.Evidence)
 	if s.director.cfg.RoleChanged != nil {
-		s.director.cfg.RoleChanged(s.name, t)
+		s.director.cfg.RoleChanged(s.name, len(s.env.View().Groups), t)
 	}
 	if t.Active && t.Reason == string(election.HolderDead) {
 		// The node has just failed a probe, so relaying to it is pointless.

@@ -11,6 +11,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"sync"
 	"sync/atomic"
@@ -33,6 +34,25 @@ type Message struct {
 	Type    string `json:"type"`
 	Reason  string `json:"reason"`
 	Message string `json:"message"`
+	// Addresses are the VIPs of the VirtualServer, or of the group whose role has changed.
+	Addresses []netip.Addr `json:"addresses,omitempty"`
+	// ActiveServers are the servers of floating addresses.
+	ActiveServers []ActiveServer `json:"activeServers,omitempty"`
+
+	// ListAddresses, if set, provides Addresses before the first attempt, so that a takeover need not wait for the list.
+	ListAddresses func() []netip.Addr `json:"-"`
+}
+
+// ActiveServer is the server that gets the new connections of a floating address.
+type ActiveServer struct {
+	// Namespace and Name identify the VirtualServer.
+	Namespace string     `json:"namespace"`
+	Name      string     `json:"name"`
+	Address   netip.Addr `json:"address"`
+	// Server is omitted if no server is up.
+	Server netip.Addr `json:"server,omitzero"`
+	// Previous is set only in the message about a change.
+	Previous netip.Addr `json:"previous,omitzero"`
 }
 
 const (
@@ -46,13 +66,13 @@ const (
 	shutdownGrace = 2 * time.Second
 )
 
-// Sender posts messages without blocking its callers. Role changes have their own queue
+// Sender posts messages without blocking its callers. Role changes and moves each have their own queue
 // and worker, because tenants control how many events there are. Each queue keeps its
 // order, and drops and logs what exceeds its capacity. All methods are safe for concurrent use.
 type Sender struct {
-	log           *slog.Logger
-	client        *http.Client
-	roles, events queue
+	log                  *slog.Logger
+	client               *http.Client
+	roles, moves, events queue
 
 	mu  sync.Mutex
 	url string
@@ -68,6 +88,7 @@ func New(log *slog.Logger) *Sender {
 	return &Sender{
 		log:    log,
 		roles:  queue{messages: make(chan Message, maxQueued)},
+		moves:  queue{messages: make(chan Message, maxQueued)},
 		events: queue{messages: make(chan Message, maxQueued)},
 		client: &http.Client{
 			Timeout: requestTimeout,
@@ -96,6 +117,20 @@ func (s *Sender) Send(message Message) { s.enqueue(&s.events, message) }
 // SendRoleChange queues a message that must not wait behind events.
 func (s *Sender) SendRoleChange(message Message) { s.enqueue(&s.roles, message) }
 
+// SendMove queues a message about a new active server, which must not delay role changes.
+func (s *Sender) SendMove(message Message) { s.enqueue(&s.moves, message) }
+
+// SendOnce makes one attempt, and waits for it. It is for a message that the next one replaces.
+func (s *Sender) SendOnce(ctx context.Context, message Message) {
+	endpoint := s.endpoint()
+	if endpoint == "" {
+		return
+	}
+	if err := s.post(ctx, endpoint, message); err != nil && ctx.Err() == nil {
+		s.logFailure(endpoint, message, err)
+	}
+}
+
 func (s *Sender) enqueue(q *queue, message Message) {
 	if s.endpoint() == "" {
 		return
@@ -114,7 +149,7 @@ func (s *Sender) Run(ctx context.Context) {
 	defer end()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(shutdownGrace, end) })()
 	var workers sync.WaitGroup
-	for _, q := range []*queue{&s.roles, &s.events} {
+	for _, q := range []*queue{&s.roles, &s.moves, &s.events} {
 		workers.Go(func() { s.work(ctx, sending, q) })
 	}
 	workers.Wait()
@@ -135,6 +170,9 @@ func (s *Sender) work(running, sending context.Context, q *queue) {
 
 // deliver sends a message until the endpoint accepts it or the attempts are exhausted.
 func (s *Sender) deliver(ctx context.Context, message Message) {
+	if message.ListAddresses != nil {
+		message.Addresses = message.ListAddresses()
+	}
 	retries := backoff.New(initialBackoff, initialBackoff<<maxAttempts)
 	for attempt := 1; ; attempt++ {
 		endpoint := s.endpoint()
