@@ -138,6 +138,7 @@ func (p forwarder) Address(addr netip.Addr) conditions.Address {
 	case role.Leader && location.Unreachable.Reason != "":
 		location.Unreachable.Message = "the active director " + p.c.options.node + " " + location.Unreachable.Message
 		address.Failure = cmp.Or(address.Failure, location.Unreachable)
+		address.Unreachable = location.Unreachable
 	case p.c.director.Announces(addr):
 		address.Director = p.c.options.node
 	case !role.Leader && role.Holder != p.c.options.node:

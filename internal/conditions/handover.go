@@ -27,6 +27,9 @@ func (s *conditionSet) handoverReady(in Outcome) metav1.Condition {
 		if failure := in.failure(addr); failure.isSet() && !failure.isOtherOwner() {
 			return s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonDirectorsPending, failure.Message)
 		}
+		if unreachable := in.Addresses[addr].Unreachable; unreachable.isSet() {
+			return s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonDirectorsPending, unreachable.Message)
+		}
 		if !in.hasReadyAPIServer(in.Addresses[addr].Desired) {
 			return s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonAPIServersPending,
 				"no control plane node has both an agent's rules and an API server that passes its check; see status.realServers")

@@ -48,6 +48,8 @@ type Address struct {
 	// neither is set, the result is pending.
 	Programmed bool
 	Failure    Failure
+	// Unreachable is why clients would not reach the active director. Failure may name an earlier obstacle.
+	Unreachable Failure
 	// Refused holds the services that the kernel rejected, by unmarked key. If it is not empty,
 	// Failure concerns only these services.
 	Refused map[netstate.ServiceKey]Failure
