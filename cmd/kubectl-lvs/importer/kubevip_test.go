@@ -134,12 +134,12 @@ func TestKubeVIPWithBGP(t *testing.T) {
 	routed := func(env string) string { return kubeVIP(controlPlane + "bgp_enable=true " + env) }
 	services := kubeVIP("svc_enable=true bgp_enable=true bgp_peers=10.0.0.1:1") + namedConfigMap("kubevip", globalRange)
 	expectAll(t, map[string]importCase{
-		"defaults":       {routed("bgp_peeraddress=10.0.0.1"), 0, `localASN: 65000.*asn: 65000.*announce: BGP\n$`},
+		"defaults":       {routed("bgp_peeraddress=10.0.0.1"), 0, `localASN: 65000.*asn: 65000.*announce: Both\n$`},
 		"no peer":        {routed("annotation=metal"), 2, `no valid peer`},
 		"invalid peer":   {routed("bgp_peers=10.0.0.1:1,unnumbered:eth0,10.0.0.2:x"), 2, `entry 2.*entry 3`},
 		"other family":   {routed("bgp_peers=[2001:db8::1]:1"), 0, `no peer receives the IPv4 range.*address: 2001:db8::1`},
 		"peers by node":  {routed("bgp_peers=10.0.0.1:1") + routed("bgp_peers=10.0.1.1:1"), 1, `differ from the first`},
-		"mode by VIP":    {kubeVIP(controlPlane) + services, 0, `10.0.0.9\s+announce: L2.*29\s+announce: BGP\s+withdraw: WhenUnavailable`},
+		"mode by VIP":    {kubeVIP(controlPlane) + services, 0, `10.0.0.9\s+announce: L2.*29\s+announce: Both\s+withdraw: WhenUnavailable`},
 		"beside MetalLB": {addressPool + object("BGPAdvertisement", "") + router(1, "") + services, 1, `peers are not imported`},
 	})
 }

@@ -208,7 +208,8 @@ var vrrpKeywords = []keyword{
 var notificationKeywords = []keyword{
 	{
 		vrrpInstance | syncGroup, 0, "notify notify_master notify_backup notify_fault notify_stop notify_deleted notify_master_rx_lower_pri",
-		source.Error, model.NoScripts,
+		source.Error, "directors run no scripts, and nothing tells a host that it became active; " +
+			"a webhook can report the directors' roles, and with `notify.activeServers` a floating address's server, but it is not fencing",
 	},
 	{realServer, 0, "notify_up notify_down", source.Error, model.NoScripts},
 	{virtualServer, 0, "quorum_up quorum_down", source.Error, model.NoScripts},

@@ -67,7 +67,9 @@ func readVRRP(root *node, instances []*node, defined scripts, config *model.Conf
 			config.PriorityPos = n.pos
 			pool.Election.Preemption = preemption
 		} else if len(config.Services) > 0 && (priority != config.Priority || !reflect.DeepEqual(preemption, pool.Election.Preemption)) {
-			n.warnf("%.40s gets the priority and preemption of %s, because all VIPs move together; election.groups spreads them over the directors", n.arg(0), config.PriorityPos)
+			n.warnf("%.40s gets the priority and preemption of %s, because all VIPs move together; "+
+				"to spread them, set pool.election.groups before you install, and give no node the label %s",
+				n.arg(0), config.PriorityPos, model.PriorityLabel)
 		}
 		refresh = n.integer("garp_master_refresh", refresh, 0, maxRefresh)
 		instance := &model.Instance{Pos: n.pos, File: config.Pos.File, Priority: priority, Preemption: preemption, Trackers: trackers[n.arg(0)]}
@@ -103,6 +105,12 @@ func readHosts(n *node, instance *model.Instance) {
 	}
 	for _, child := range n.settings("unicast_src_ip", "mcast_src_ip") {
 		instance.Source = parse(child, child.arg(0))
+	}
+	// The keyword stays unread, so that it gets its note.
+	for _, child := range n.children {
+		if child.name == "interface" && len(child.args) > 0 {
+			instance.Interface = child.args[0]
+		}
 	}
 	for _, block := range n.all("unicast_peer") {
 		for _, entry := range block.entries {

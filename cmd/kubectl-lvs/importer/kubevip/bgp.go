@@ -22,15 +22,13 @@ const (
 	maxPeers   = 32
 )
 
-// mode returns how a container announces its VIPs. Only old versions accept both ways.
+// mode returns how clients find a container's VIPs. With BGP, kube-vip puts a VIP on an interface such as lo. Linux
+// then answers ARP for it, and the hosts of its network rely on that.
 func (s *settings) mode() v1alpha1.AnnounceBy {
-	switch {
-	case s == nil || !s.enabled("bgp_enable"):
+	if s == nil || !s.enabled("bgp_enable") {
 		return v1alpha1.AnnounceL2
-	case s.enabled("vip_arp"):
-		return v1alpha1.AnnounceBoth
 	}
-	return v1alpha1.AnnounceBGP
+	return v1alpha1.AnnounceBoth
 }
 
 func (r *reader) addBGP(s *settings) {

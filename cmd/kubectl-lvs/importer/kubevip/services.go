@@ -34,6 +34,7 @@ func (r *reader) readServices() {
 			continue
 		}
 		found = true
+		o.ReportAnnotations("kube-vip.io/", annotations, r.Report)
 		namespace := cmp.Or(o.Metadata.Namespace, metav1.NamespaceDefault)
 		for _, addr := range r.addressesOf(o) {
 			owners[addr] = cmp.Or(owners[addr], namespace)
@@ -82,9 +83,6 @@ func (r *reader) addressesOf(o manifest.Object) (addresses []netip.Addr) {
 			texts = append(texts, ingress.IP)
 		}
 	}
-	if o.Metadata.Annotations["kube-vip.io/egress"] == "true" {
-		r.Errorf(o.Pos, "the egress of Service %.60q is not imported: pods cannot use a VIP as their source address", o.Metadata.Name)
-	}
 	for _, text := range texts {
 		problem := ""
 		switch addr, _ := netip.ParseAddr(strings.TrimSpace(text)); {
@@ -94,6 +92,8 @@ func (r *reader) addressesOf(o manifest.Object) (addresses []netip.Addr) {
 			problem = "it is not a global unicast address"
 		case addr == r.config.Chart.ControlPlane:
 			problem = "no Service can share the API server's VIP; give it another address first"
+		case slices.ContainsFunc(addresses, func(other netip.Addr) bool { return other.Is4() == addr.Is4() }):
+			problem = "a Service gets one address of each family; create another Service for it"
 		default:
 			addresses = append(addresses, addr)
 			continue

@@ -163,10 +163,11 @@ func (s *settings) number(name string, fallback, low, high int64) int64 {
 // reportUnread reports the remaining settings without their values, which can be passwords.
 func (s *settings) reportUnread() {
 	for name, v := range s.values {
-		if on, err := strconv.ParseBool(v.text); v.read || err == nil && !on {
+		if v.read {
 			continue
 		}
-		severity, reason := explain(name)
+		on, err := strconv.ParseBool(v.text)
+		severity, reason := unread.Explain(name, err == nil && !on)
 		s.Addf(v.pos, severity, "%.60s is not imported: %s", name, reason)
 	}
 }

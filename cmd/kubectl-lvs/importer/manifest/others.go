@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
 )
@@ -40,4 +41,14 @@ func ReportOther(o Object, report source.Report) {
 		severity, reason = source.Note, "only the settings of MetalLB and kube-vip are read"
 	}
 	report.Addf(o.Pos, severity, "%.40s %.60q is not imported: %s", cmp.Or(o.Kind, "object"), o.Metadata.Name, reason)
+}
+
+// ReportAnnotations explains an object's annotations that have a prefix.
+func (o Object) ReportAnnotations(prefix string, known source.Explanations, report source.Report) {
+	for key, value := range o.Metadata.Annotations {
+		if name, found := strings.CutPrefix(key, prefix); found {
+			severity, reason := known.Explain(name, value == "false")
+			report.Addf(o.Pos, severity, "%.80s of %.40s %.60q is not imported: %s", key, o.Kind, o.Metadata.Name, reason)
+		}
+	}
 }

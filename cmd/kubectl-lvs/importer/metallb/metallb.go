@@ -58,7 +58,7 @@ func Read(objects []manifest.Object, report source.Report) (config *model.Config
 	}
 	r.addLegacyPools()
 	r.reportOverlaps()
-	config = &model.Config{Pos: own[0].Pos, Chart: classes(others)}
+	config = &model.Config{Pos: own[0].Pos, Chart: r.readWorkloads(others)}
 	slices.SortStableFunc(r.pools, func(a, b pool) int {
 		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.Metadata.Name, b.Metadata.Name))
 	})
@@ -76,22 +76,8 @@ func Read(objects []manifest.Object, report source.Report) (config *model.Config
 		}
 	}
 	r.readPlacement(&config.Pool)
+	r.reportSpreading()
 	return config, others
-}
-
-// classes returns the Services that MetalLB handles: those without a class, unless a workload has --lb-class.
-func classes(objects []manifest.Object) model.Chart {
-	for _, o := range objects {
-		pod, _ := o.Pod()
-		for _, c := range pod.Containers {
-			for _, arg := range c.Args {
-				if class, found := strings.CutPrefix(arg.Value, "--lb-class="); found && class != "" && strings.Contains(c.Image, "metallb") {
-					return model.Chart{ExtraClasses: []string{class}}
-				}
-			}
-		}
-	}
-	return model.Chart{WithoutClass: true}
 }
 
 func (r *reader) add(o manifest.Object) {
@@ -129,6 +115,8 @@ func (r *reader) add(o manifest.Object) {
 	case "v1/ConfigMap":
 		r.addConfigMap(o)
 		return
+	case "metallb.io/ServiceL2Status", "metallb.io/ServiceBGPStatus", "metallb.io/ConfigurationState":
+		return // These only report a state.
 	case "metallb.io/AddressPool":
 		reason = "convert MetalLB's old configuration to IPAddressPools first"
 	}

@@ -79,3 +79,13 @@ func (r *reader) nodesOf(p pool, kind string) (union selectors) {
 	union = slices.CompactFunc(union, func(a, b metav1.LabelSelector) bool { return reflect.DeepEqual(a, b) })
 	return union.merged()
 }
+
+// reportSpreading warns once if MetalLB elects a node for each address.
+func (r *reader) reportSpreading() {
+	for _, p := range r.pools {
+		if !r.hasAdvertisements || r.nodesOf(p, "L2Advertisement") != nil {
+			r.Warnf(p.Pos, "MetalLB spreads its addresses over the nodes, but %s", model.OneDirector)
+			return
+		}
+	}
+}

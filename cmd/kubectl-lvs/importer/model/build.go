@@ -77,6 +77,7 @@ func Build(configs []*Config, options Options, report source.Report) (Objects, e
 	}
 	b.reportUnshared(configs)
 	b.reportFixedAddresses(services)
+	b.reportOtherNetworks(services)
 	b.floating = slices.DeleteFunc(b.floating, func(f Floating) bool { return b.vips[f.Prefix.Addr()] })
 	var objects Objects
 	for _, frontend := range slices.SortedFunc(maps.Keys(copies), lookupOrder) {

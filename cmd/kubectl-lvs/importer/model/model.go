@@ -71,6 +71,8 @@ type Floating struct {
 type Instance struct {
 	Pos  source.Pos
 	Name string
+	// Interface is the one on which the host announces the addresses.
+	Interface string
 	// Master means "state MASTER", which decides between equal priorities.
 	Master bool
 	// File is the host's main file, which may include that of Pos.
@@ -153,5 +155,6 @@ const (
 	NoThresholds = "there are no connection limits; set them on the real server"
 	NoOnePacket  = "UDP is scheduled per flow; shorten the DirectorPool's `ipvs.udpTimeout`"
 	NoEngine     = "persistence uses the client's address, not the SIP Call-ID"
+	OneDirector  = "one director announces all VIPs; to spread them, set pool.election.groups before you install"
 	OnlyIPIP     = "the only tunnel type is IPIP, which the real server must accept instead"
 )

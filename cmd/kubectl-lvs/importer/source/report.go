@@ -45,9 +45,11 @@ func (d Diagnostic) String() string { return fmt.Sprintf("%s: %s: %s", d.Pos, d.
 // Report is a set of diagnostics, so a line that is read repeatedly is reported once.
 type Report map[Diagnostic]struct{}
 
-// Addf adds a diagnostic.
+// Addf adds a diagnostic, unless it is Harmless.
 func (r Report) Addf(at Pos, severity Severity, format string, args ...any) {
-	r[Diagnostic{at, severity, fmt.Sprintf(format, args...)}] = struct{}{}
+	if severity != Harmless {
+		r[Diagnostic{at, severity, fmt.Sprintf(format, args...)}] = struct{}{}
+	}
 }
 
 // Notef adds a Note.
