@@ -239,7 +239,7 @@ e2e-kubernetes: ## Run the load balancer specs of Kubernetes, and write the resu
 
 .PHONY: bench-datapath
 bench-datapath: ## Compare the cost per packet and connection with bare IPVS, keepalived, kube-proxy and HAProxy.
-	@$(GO) run ./hack/bench/datapath --docs docs/reference/benchmarks.md
+	@$(GO) run ./hack/bench/datapath --docs docs/dev/benchmarks.md
 
 .PHONY: bench-http
 bench-http: ## Compare the cost per HTTP request with the same load balancers, using nginx and wrk.

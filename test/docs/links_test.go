@@ -72,13 +72,17 @@ func TestWhyLinksToTroubleshooting(t *testing.T) {
 	}
 }
 
-// TestPagesNamedInSourceExist checks the targets of the alerts' links.
 func TestEveryAlertHasARunbook(t *testing.T) {
-	const page = "docs/guides/monitoring.md"
+	overview, runbooks := read(t, "docs/guides/monitoring.md"), read(t, "docs/runbooks.md")
 	for _, rule := range strings.Split(read(t, "charts/lvs-operator/monitoring/alerts.yaml"), "- alert: ")[1:] {
 		name, _, _ := strings.Cut(rule, "\n")
-		if !regexp.MustCompile(`runbook_url: \S+/docs/\S+#`).MatchString(rule) || !slices.Contains(tableKeys(read(t, page), 1), name) {
-			t.Errorf("the alert %s lacks a runbook_url, or a table row in %s", name, page)
+		minutes := regexp.MustCompile(`for: (\d+)m`).FindStringSubmatch(rule)[1]
+		if !strings.Contains(overview, "| `"+name+"` | "+minutes+" min |") {
+			t.Errorf("monitoring.md lacks %s with its delay of %s min", name, minutes)
+		}
+		runbook := regexp.MustCompile(`## ` + name + `\n\n\*\*Impact:(.+\n)+\n    kubectl .*\n\n\| Cause \| Remedy`)
+		if !strings.Contains(rule, "/docs/runbooks.md#"+strings.ToLower(name)+"\n") || !runbook.MatchString(runbooks) {
+			t.Errorf("%s does not link to a runbook with its impact, a command and remedies", name)
 		}
 	}
 }

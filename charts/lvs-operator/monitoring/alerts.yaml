@@ -8,151 +8,151 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: 'No director is running, or Prometheus reaches none.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#no-director-is-running
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsdirectorsabsent
   - alert: LVSNoActiveDirector
     expr: sum by (pool, group) (lvs_director_active) == 0
     for: 1m
     labels: {severity: critical}
     annotations:
       summary: 'No director announces group {{ $labels.group }} of pool {{ $labels.pool }}.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#failover-is-slow-or-resets-connections
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsnoactivedirector
   - alert: LVSNoRoutes
     expr: max by (pool) (lvs_director_bgp_advertising) == 0
     for: 1m
     labels: {severity: critical}
     annotations:
       summary: 'No router receives the routes of pool {{ $labels.pool }}.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#a-bgp-session-is-down
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsnoroutes
   - alert: LVSBGPSessionDown
     expr: lvs_director_bgp_session_up == 0 or lvs_director_bgp_bfd_up == 0
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: 'The BGP or BFD session from {{ $labels.instance }} to {{ $labels.peer }} is down.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#a-bgp-session-is-down
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsbgpsessiondown
   - alert: LVSSplitBrain
     expr: sum by (pool, group) (lvs_director_active) > 1
     for: 1m
     labels: {severity: warning}
     annotations:
       summary: 'Several directors announce group {{ $labels.group }} of pool {{ $labels.pool }}.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#two-hosts-answer-for-a-vip
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvssplitbrain
   - alert: LVSNoRealServers
     expr: max by (namespace, virtualserver, vip, port, protocol) (lvs_virtualserver_ready_servers) == 0
     for: 1m
     labels: {severity: critical}
     annotations:
       summary: 'No real server gets connections for port {{ $labels.port }} of {{ $labels.namespace }}/{{ $labels.virtualserver }}.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#a-virtualserver-is-not-ready
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsnorealservers
   - alert: LVSQuorumLost
     expr: max by (namespace, virtualserver, vip, port, protocol) (lvs_virtualserver_quorum_lost == 1 and lvs_virtualserver_ready_servers > 0)
     for: 1m
     labels: {severity: warning}
     annotations:
       summary: 'Too few real servers are up for port {{ $labels.port }} of {{ $labels.namespace }}/{{ $labels.virtualserver }}.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#a-virtualserver-is-not-ready
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsquorumlost
   - alert: LVSRealServerDown
     expr: max by (namespace, virtualserver, server, pod) (lvs_server_state{state="Down"} unless on (vip, port, protocol) lvs_virtualserver_quorum_lost == 1)
     for: 10m
     labels: {severity: warning}
     annotations:
       summary: 'The real server {{ $labels.server }} of {{ $labels.namespace }}/{{ $labels.virtualserver }} is down.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#a-virtualserver-is-not-ready
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsrealserverdown
   - alert: LVSComponentDown
     expr: up{job="lvs-operator"} == 0
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: 'Prometheus cannot scrape {{ $labels.instance }}.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#first-steps
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvscomponentdown
   - alert: LVSNoStandby
     expr: lvs_director_kernel_answers == 1
     for: 10m
     labels: {severity: warning}
     annotations:
       summary: 'No director could take over from {{ $labels.instance }}.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#no-director-is-running
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsnostandby
   - alert: LVSLeaseNotRenewed
     expr: timestamp(lvs_director_lease_renewed_timestamp_seconds) - lvs_director_lease_renewed_timestamp_seconds > 60 and lvs_director_active == 1
     for: 2m
     labels: {severity: warning}
     annotations:
       summary: '{{ $labels.instance }} forwards traffic, but cannot renew its Lease.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/concepts/failover.md#api-server-outage
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsleasenotrenewed
   - alert: LVSGossipBlocked
     expr: lvs_director_gossip_members < on (instance) group_left max by (instance) (lvs_director_active * 0 + on (pool, group) group_left count by (pool, group) (lvs_director_active)) - 1
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: '{{ $labels.instance }} receives no gossip from a running director, so failover is slow.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#failover-is-slow-or-resets-connections
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsgossipblocked
   - alert: LVSConnectionSyncDown
     expr: lvs_director_connection_sync == 0
     for: 10m
     labels: {severity: warning}
     annotations:
       summary: 'Connection sync does not run on {{ $labels.instance }}, so a takeover may reset connections.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#failover-is-slow-or-resets-connections
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsconnectionsyncdown
   - alert: LVSAnnouncementsNotSeen
     expr: lvs_director_unseen_groups > 0
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: 'Announcements do not reach {{ $labels.instance }}, so clients may not follow a takeover.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#failover-is-slow-or-resets-connections
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsannouncementsnotseen
   - alert: LVSDirectorIsolated
     expr: lvs_director_isolated == 1
     for: 1m
     labels: {severity: warning}
     annotations:
       summary: '{{ $labels.instance }} is cut off from the network of the VIPs.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#packets-do-not-reach-ipvs
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsdirectorisolated
   - alert: LVSDirectorCutOff
     expr: lvs_director_cut_off_vips > 0
     for: 1m
     labels: {severity: warning}
     annotations:
       summary: '{{ $labels.instance }} cannot reach real servers that another director reaches.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/concepts/failover.md#unreachable-real-servers
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsdirectorcutoff
   - alert: LVSDirectorOverloaded
     expr: max by (instance) (lvs_director_takeover_damped) == 1
     for: 1m
     labels: {severity: warning}
     annotations:
       summary: '{{ $labels.instance }} lacks CPU time, or the API server is slow.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#the-vip-keeps-moving
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsdirectoroverloaded
   - alert: LVSVIPsFlapping
     expr: sum by (instance) (increase(lvs_director_transitions_total[10m])) / count by (instance) (lvs_director_active) > 4
     for: 1m
     labels: {severity: warning}
     annotations:
       summary: '{{ $labels.instance }} keeps changing its role.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#the-vip-keeps-moving
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsvipsflapping
   - alert: LVSConntrackTableFull
     expr: lvs_realserver_tracked_connections / lvs_realserver_tracked_connections_max > 0.8
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: 'The conntrack table of {{ $labels.instance }} is almost full.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#a-node-does-not-forward-to-its-pods
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsconntracktablefull
   - alert: LVSHashTableTooSmall
     expr: lvs_director_ipvs_entries / lvs_director_ipvs_buckets > 4
     for: 10m
     labels: {severity: warning}
     annotations:
       summary: 'The IPVS hash table of {{ $labels.instance }} is too small. Raise conn_tab_bits of the module ip_vs.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/guides/sizing.md#many-connections
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvshashtabletoosmall
   - alert: LVSRangeExhausted
     expr: max by (pool, range) (lvs_range_free_addresses) == 0
     for: 10m
     labels: {severity: warning}
     annotations:
       summary: 'The range {{ $labels.range }} of pool {{ $labels.pool }} has no free address.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#a-service-has-no-external-ip
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsrangeexhausted
   - alert: LVSMetricsIncomplete
     expr: lvs_metrics_omitted_ports + lvs_metrics_read_failed > 0
     for: 10m
     labels: {severity: info}
     annotations:
       summary: '{{ $labels.instance }} omits traffic series.'
-      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/guides/monitoring.md#limit-the-series
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsmetricsincomplete
