@@ -313,11 +313,12 @@ verify: ## Generate everything, lint, and fail on any difference or untracked fi
 	GOOS=darwin $(GO) build ./api/... ./internal/plan/... ./internal/netstate ./internal/health ./internal/conditions
 
 .PHONY: generate
-generate: ## Generate deep copies, CRDs and the chart's copies of them.
+generate: ## Generate deep copies, CRDs, the API reference and the README's chart.
 	$(call tool,controller-gen) object paths=./api/...
 	$(call tool,controller-gen) crd paths=./api/... output:crd:dir=config/crd
 	cp config/crd/lvs-operator.io_*.yaml charts/lvs-operator/crds/
 	$(GO) run ./hack/apidocs
+	$(GO) run ./hack/bench/chart
 
 .PHONY: rulesets
 rulesets: ## Rewrite the listings in test/rulesets/testdata. Needs root and the nft of Debian 12.
