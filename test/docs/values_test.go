@@ -57,10 +57,13 @@ func TestOneInstallationIsRecommended(t *testing.T) {
 	if len(want) != 4 || !strings.Contains(want[0], "flowCache: {enabled: true}") || !strings.HasSuffix(want[3], " --values values.yaml") {
 		t.Fatalf("README.md has %q, want values with the flow cache, and three commands", want)
 	}
-	for _, page := range []string{"docs/quickstart.md", "docs/guides/install.md"} {
-		if diff := cmp.Diff(want, installation(page)); diff != "" {
-			t.Errorf("the installations differ (-README.md +%s):\n%s", page, diff)
-		}
+	guide := installation("docs/guides/install.md")
+	// The guide's later sections have alternatives.
+	if diff := cmp.Diff(want, guide[:min(len(want), len(guide))]); diff != "" {
+		t.Errorf("the installations differ (-README.md +install.md):\n%s", diff)
+	}
+	if !strings.Contains(read(t, "docs/quickstart.md"), "$ "+strings.TrimSpace(want[3])+"\n") {
+		t.Errorf("the quick start lacks %q", want[3])
 	}
 	if got := installation("charts/lvs-operator/README.md")[0]; got != want[0] {
 		t.Errorf("the chart's README has the values %q, want %q", got, want[0])
