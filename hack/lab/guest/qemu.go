@@ -116,6 +116,9 @@ func (c Config) emulatedCPU() string {
 	// These speed up TLS, but Linux 6.12 and later do not boot with them on QEMU 7.2.
 	if strings.HasPrefix(c.Kernel.Release, "6.1.") {
 		features += ",+bmi1,+bmi2,+adx"
+	} else {
+		// Their slab allocator uses CMPXCHG16B, after which QEMU 7.2 can leave garbage in EFLAGS. The guest then panics.
+		features += ",-cx16"
 	}
 	return "qemu64," + features + ",model-id=QEMU TCG CPU"
 }
