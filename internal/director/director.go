@@ -23,13 +23,11 @@ package director
 import (
 	"context"
 	"errors"
-	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
-	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/pipeline"
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
@@ -57,7 +55,6 @@ type shared struct {
 	cfg     Config
 	peers   peers.Registry
 	checks  vipcheck.Checks
-	hosts   *hosts.Table
 	store   *checkpoint.Store
 	metrics *metrics
 	// passwords are those of BGP peers. They are nil until they are known.
@@ -99,14 +96,13 @@ func New(cfg Config) *Director {
 	cfg = withDefaults(cfg)
 	d := &Director{
 		shared: shared{
-			cfg: cfg, store: checkpoint.NewStore(cfg.StateDir, cfg.Log), metrics: newMetrics(cfg.Metrics), hosts: hosts.NewTable(cfg.Network.Hosts),
+			cfg: cfg, store: checkpoint.NewStore(cfg.StateDir, cfg.Log), metrics: newMetrics(cfg.Metrics),
 		},
 		Routes:      uplink.NewRouteCache(cfg.Kernel, cfg.SiteChanged, cfg.Log),
 		poolChanged: wakeup.NewSignal(),
 		loaded:      make(chan struct{}),
 	}
 	checkers := health.Standard()
-	maps.Copy(checkers, d.hosts.Checkers())
 	checkers[health.VIP] = &d.checks
 	if cfg.APIServerCheck != nil {
 		checkers[health.APIServer] = cfg.APIServerCheck
@@ -114,7 +110,7 @@ func New(cfg Config) *Director {
 	d.Plans = pipeline.New(pipeline.Config{
 		Node:   cfg.Node,
 		NodeOf: func(mac ethernet.MAC) string { return d.peers.Snapshot().NodeByMAC(mac) },
-		Kernel: cfg.Kernel, Checkers: checkers, ListDesired: cfg.ListDesired,
+		Kernel: cfg.Kernel, Checkers: checkers, HostProbes: cfg.Network.Hosts, ListDesired: cfg.ListDesired,
 		PeerHealth: d.peerHealth, Changed: d.vipChanged, LinksChanged: d.recheckNode, Persist: d.store.Changed,
 		Metrics: programmer.NewMetrics(cfg.Metrics), Log: cfg.Log,
 	})

@@ -73,7 +73,7 @@ func (s *session) newLink(name string) (link, error) {
 	l.network = s.director.cfg.Network.Prober(name, s.env.Clock.Boot)
 	l.silence = &peerprobe.Silence{
 		Env: s.env, Interface: name, Plans: s.director.Plans.Worker.Store.Plans,
-		Reach: s.director.hosts.OnLink, Changed: wakeup.NewSignal(),
+		Reach: s.director.Plans.Hosts.OnLink, Changed: wakeup.NewSignal(),
 	}
 	l.checks = &vipcheck.Link{
 		Network: l.network, Connect: s.director.cfg.Network.Connect, Firewall: s.firewall.FindChain,
@@ -105,7 +105,7 @@ func (s *session) startLink(ctx context.Context, l link, primary bool) (stop fun
 	}
 	wg.Go(func() { watcher.Run(ctx) })
 	wg.Go(func() {
-		s.director.hosts.Monitor(ctx, l.name, l.network.Poller(), func(host netip.Addr) {
+		s.director.Plans.Hosts.Monitor(ctx, l.name, l.network.Poller(), func(host netip.Addr) {
 			s.director.Plans.Health.RecheckNode(host)
 			l.silence.Changed.Notify()
 		})

@@ -49,7 +49,7 @@ func (s *session) runLinks(ctx context.Context) {
 		s.awaitChange(ctx, err)
 	}
 	defer s.director.checks.Use(func(host netip.Addr) *vipcheck.Link { return s.links.named(s.env.View().Placement.LinkTo(host)).checks })()
-	defer s.director.hosts.UseLinks(func(host netip.Addr) string { return s.env.View().Placement.LinkTo(host) })()
+	defer s.director.Plans.Hosts.UseLinks(func(host netip.Addr) string { return s.env.View().Placement.LinkTo(host) })()
 
 	var wg sync.WaitGroup
 	defer wg.Wait()

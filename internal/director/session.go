@@ -68,7 +68,7 @@ func (s *session) run(ctx context.Context) (handedOver bool) {
 	wg.Go(func() { s.gossip.Run(running) })
 	wg.Go(func() { wakeup.Restart(running, s.relink, s.runLinks) })
 	wg.Go(func() { s.routes.Run(running) })
-	wg.Go(func() { s.director.hosts.Run(running) })
+	wg.Go(func() { s.director.Plans.Hosts.Run(running) })
 
 	<-ctx.Done()
 	drained := make(chan bool, 1)
@@ -123,7 +123,7 @@ func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 	for {
 		s.updateFaults()
 		result, changed := s.candidacy.evaluate()
-		s.gossip.Publish(s.director.hosts.Exchange(s.gossip.View()))
+		s.gossip.Publish(s.director.Plans.Hosts.Exchange(s.gossip.View()))
 		servers := s.servers.Sync()
 		s.director.metrics.cutOff.Set(float64(len(servers.VIPs)))
 		own := election.Candidacy{Candidate: result.waiting == Waiting{}, Cold: s.connSync.Status().Cold}

@@ -148,7 +148,7 @@ func (s *session) wireChecks() {
 	s.servers = hosts.NewCutOff(s.env, hosts.CutOffConfig{
 		Replanned:    s.director.Plans.Replanned.Take,
 		Plan:         worker.Store.Plan,
-		Watch:        s.director.hosts.Watch,
+		Watch:        s.director.Plans.Hosts.Watch,
 		APIReachable: s.elections.APIReachable,
 		Publish:      s.gossip.Publish,
 	})

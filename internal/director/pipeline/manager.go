@@ -6,6 +6,7 @@ package pipeline
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director/arppolicy"
+	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -30,10 +32,11 @@ type Kernel interface {
 // Config configures a Manager. Its callbacks must not block.
 type Config struct {
 	// Node and NodeOf are those of arppolicy.AddressCheckConfig.
-	Node     string
-	NodeOf   func(ethernet.MAC) string
-	Kernel   Kernel
-	Checkers map[health.Type]health.Checker
+	Node       string
+	NodeOf     func(ethernet.MAC) string
+	Kernel     Kernel
+	Checkers   map[health.Type]health.Checker
+	HostProbes hosts.Probes
 	// ListDesired lists the desired VIPs from the API server, bypassing caches.
 	ListDesired func(context.Context) (map[netstate.Key]struct{}, error)
 	// PeerHealth returns the leader's health results for a plan.
@@ -59,8 +62,10 @@ const (
 
 // Manager owns the plans of a director. It outlives pool memberships, as the kernel's state does.
 type Manager struct {
-	Worker    *programmer.Worker
-	Health    *health.Scheduler
+	Worker *programmer.Worker
+	Health *health.Scheduler
+	// Hosts has the evidence behind the checks of nodes and hosts.
+	Hosts     *hosts.Table
 	Addresses *arppolicy.AddressCheck
 	// Replanned collects the VIPs whose plans were added, changed or removed.
 	Replanned wakeup.Set[netstate.Key]
@@ -84,8 +89,11 @@ type Manager struct {
 // New returns a Manager that ignores plans until SetPool is called.
 func New(cfg Config) *Manager {
 	m := &Manager{cfg: cfg, routes: &nodeRoutes{kernel: cfg.Kernel, log: cfg.Log}}
+	m.Hosts = hosts.NewTable(cfg.HostProbes)
+	checkers := m.Hosts.Checkers()
+	maps.Copy(checkers, cfg.Checkers)
 	m.Health = health.NewScheduler(health.Options{
-		Checkers: cfg.Checkers,
+		Checkers: checkers,
 		OnChange: func(owner string) {
 			vip, held := strings.CutPrefix(owner, heldPrefix)
 			switch addr, err := netip.ParseAddr(vip); {
