@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -21,8 +20,8 @@ import (
 var (
 	documentSeparator = regexp.MustCompile(`(?m)^[ \t]*---.*$`)
 	apiVersionKey     = regexp.MustCompile(`(?m)^[ \t]*apiVersion: `)
-	// gitOpsGroups have no definitions here. test/install checks the paths and values of their examples.
-	gitOpsGroups = []string{"argoproj.io", "helm.toolkit.fluxcd.io", "source.toolkit.fluxcd.io"}
+	// gitOpsGroups have no definitions here. make test-gitops uses their examples.
+	gitOpsGroups = []string{"argoproj.io", "helm.cattle.io", "helm.toolkit.fluxcd.io", "source.toolkit.fluxcd.io"}
 )
 
 // TestManifestsApply validates every object in the Markdown files and in config/samples. Each
@@ -36,8 +35,8 @@ func TestManifestsApply(t *testing.T) {
 			t.Errorf("%s has a manifest outside a fenced block", page)
 		}
 		for i, block := range fencedBlock.FindAllStringSubmatch(text, -1) {
-			language, _, _ := strings.Cut(block[1], " ")
-			if block[1] != valuesInfo && slices.Contains([]string{"yaml", "yml"}, language) || apiVersionKey.MatchString(block[2]) {
+			// A block with a name, such as "yaml values", is a fragment that another test applies.
+			if slices.Contains([]string{"yaml", "yml"}, block[1]) || apiVersionKey.MatchString(block[2]) {
 				blocks++
 				t.Run(fmt.Sprintf("%s/block %d", page, i+1), func(t *testing.T) { apply(t, c, block[2]) })
 			}

@@ -66,6 +66,9 @@ func TestAPIDeclarationsRemain(t *testing.T) {
 func TestPluginJSONKeysRemain(t *testing.T) {
 	for _, entry := range entries(t, "json.txt") {
 		dir, keys, _ := strings.Cut(entry, ": ")
+		if dir == "internal/live" {
+			dir = "internal/telemetry" // The package has been renamed.
+		}
 		current := strings.Join(declarations(t, dir), "\n")
 		for key := range strings.FieldsSeq(keys) {
 			if !regexp.MustCompile(`json:"` + key + `[",]`).MatchString(current) {
