@@ -198,8 +198,12 @@ func (p fakeProber) Confirm(ctx context.Context, targets []netip.Addr, _ neighbo
 // fakePoller is a link on which every host answers.
 type fakePoller struct{ requested []netip.Addr }
 
-func (*fakePoller) Refresh() (index int, own []netip.Prefix) { return 1, nil }
-func (*fakePoller) Close()                                   {}
+// Refresh puts every IPv4 host on the link.
+func (*fakePoller) Refresh() (index int, own []netip.Prefix) {
+	return 1, []netip.Prefix{netip.PrefixFrom(ownAddr, 0)}
+}
+
+func (*fakePoller) Close() {}
 
 func (p *fakePoller) Request(host netip.Addr, _ ethernet.MAC) error {
 	p.requested = append(p.requested, host)
