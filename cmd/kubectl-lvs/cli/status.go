@@ -137,7 +137,9 @@ func serverCells(server *overview.Server) []string {
 	if server.Address.Port() == 0 {
 		address = server.Address.Addr().String()
 	}
-	name := map[telemetry.Kind]string{telemetry.RealServer: server.Pod, telemetry.SorryServer: "(sorry server)", telemetry.Node: "(node)"}[server.Kind]
+	name := map[telemetry.Kind]string{
+		telemetry.RealServer: server.Pod, telemetry.SorryServer: "(sorry server)", telemetry.Node: "(node)",
+	}[server.Kind]
 	if server.Spare {
 		name = strings.TrimSpace(name + " (spare)")
 	}

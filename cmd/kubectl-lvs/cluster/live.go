@@ -44,7 +44,8 @@ type Ports map[Reporter][]telemetry.Port
 
 // Find returns a reporter's port, or nil.
 func (p Ports) Find(from Reporter, target telemetry.Target) *telemetry.Port {
-	if i, found := slices.BinarySearchFunc(p[from], target, func(port telemetry.Port, t telemetry.Target) int { return port.Compare(t) }); found {
+	compare := func(port telemetry.Port, t telemetry.Target) int { return port.Compare(t) }
+	if i, found := slices.BinarySearchFunc(p[from], target, compare); found {
 		return &p[from][i]
 	}
 	return nil
@@ -65,8 +66,11 @@ func (c *Client) Capacities(ctx context.Context, s *State, from []Reporter) (_ m
 }
 
 // Probe has all reporters probe a target at once.
-func (c *Client) Probe(ctx context.Context, s *State, from []Reporter, target telemetry.Target) (_ map[Reporter]telemetry.Probe, gaps []string) {
-	return requestAll[telemetry.Probe](ctx, c, s, from, request{http.MethodPost, telemetry.ProbePath, url.Values{"target": {target.String()}}, probeTimeout})
+func (c *Client) Probe(
+	ctx context.Context, s *State, from []Reporter, target telemetry.Target,
+) (_ map[Reporter]telemetry.Probe, gaps []string) {
+	probe := request{http.MethodPost, telemetry.ProbePath, url.Values{"target": {target.String()}}, probeTimeout}
+	return requestAll[telemetry.Probe](ctx, c, s, from, probe)
 }
 
 type request struct {

@@ -178,7 +178,9 @@ func (s *State) Reporters(servers ...v1alpha1.VirtualServer) (reporters []Report
 func portGroups(spec *v1alpha1.VirtualServerSpec) [][]telemetry.PortRange {
 	ports := make([]telemetry.PortRange, len(spec.Ports))
 	for i, p := range spec.Ports {
-		ports[i] = telemetry.PortRange{Protocol: string(cmp.Or(p.Protocol, v1alpha1.ProtocolTCP)), First: uint16(p.Port), Last: uint16(max(p.Port, p.EndPort))}
+		ports[i] = telemetry.PortRange{
+			Protocol: string(cmp.Or(p.Protocol, v1alpha1.ProtocolTCP)), First: uint16(p.Port), Last: uint16(max(p.Port, p.EndPort)),
+		}
 	}
 	size := 1
 	if spec.Floating != nil || spec.Persistence != nil && spec.Persistence.Scope == v1alpha1.PersistenceScopeVirtualServer {
@@ -207,7 +209,8 @@ func SpecPorts(vs *v1alpha1.VirtualServer) (ports []telemetry.Port) {
 // at most 64 servers. It also returns the director that the status names, or "".
 func FromStatus(vs *v1alpha1.VirtualServer, target *telemetry.Port) (port telemetry.Port, director string) {
 	port = telemetry.Port{
-		Target: target.Target, Ranges: target.Ranges, Owner: telemetry.Owner{Namespace: vs.Namespace, VirtualServer: vs.Name, Service: vs.Spec.ServiceName},
+		Target: target.Target, Ranges: target.Ranges,
+		Owner:     telemetry.Owner{Namespace: vs.Namespace, VirtualServer: vs.Name, Service: vs.Spec.ServiceName},
 		Scheduler: string(vs.Spec.Scheduler), Proxied: vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodClusterProxy,
 	}
 	var address v1alpha1.AddressStatus
@@ -222,7 +225,8 @@ func FromStatus(vs *v1alpha1.VirtualServer, target *telemetry.Port) (port teleme
 			continue
 		}
 		server := telemetry.Server{
-			Kind: telemetry.RealServer, Address: netip.AddrPortFrom(addr, uint16(status.Port)), Pod: status.Pod, State: string(status.State), Reason: status.Reason,
+			Kind: telemetry.RealServer, Address: netip.AddrPortFrom(addr, uint16(status.Port)), Pod: status.Pod,
+			State: string(status.State), Reason: status.Reason,
 		}
 		// The status has a spare's configured weight, and not its weight in the kernel.
 		chosen := vs.Spec.Floating == nil || status.Address == address.ActiveServer

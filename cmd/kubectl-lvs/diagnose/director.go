@@ -160,8 +160,10 @@ func (e *evidence) firewall() finding {
 	reply, from := e.through()
 	probe, probed := e.probes[directorOn(e.active)]
 	// A connection also fails if the server that IPVS selects is broken.
-	serversWork := len(e.inService(telemetry.RealServer)) > 0 && e.directServers().status != Failed && e.lastHop().status != Failed &&
-		e.returnPath().status != Failed || e.port.Proxied && probe.Through == telemetry.Accepted
+	ownPathWorks := len(e.inService(telemetry.RealServer)) > 0 && e.directServers().status != Failed && e.lastHop().status != Failed &&
+		e.returnPath().status != Failed
+	proxyWorks := e.port.Proxied && probe.Through == telemetry.Accepted
+	serversWork := ownPathWorks || proxyWorks
 	switch ready := e.condition(v1alpha1.ConditionReady); {
 	case reply == telemetry.Accepted:
 		return found(OK, "a connection from %s passes through %s", from, e.active).with(details...)

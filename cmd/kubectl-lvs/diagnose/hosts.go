@@ -75,7 +75,8 @@ func (e *evidence) remoteReplies() (finding, bool) {
 // answers a standby's probe of a marked service itself.
 func (e *evidence) tunnelsUntested() bool {
 	reply, _ := e.through()
-	return e.vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodTUN && (reply != telemetry.Accepted || e.port.Marked)
+	reached := reply == telemetry.Accepted && !e.port.Marked
+	return e.vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodTUN && !reached
 }
 
 func (e *evidence) noReply(observed string) finding {

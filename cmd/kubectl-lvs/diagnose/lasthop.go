@@ -131,7 +131,9 @@ func (e *evidence) brokenHop(h *hop) (finding, bool) {
 			pod.Address = netip.AddrPortFrom(pod.Address.Addr(), cmp.Or(pod.Address.Port(), e.target.Port))
 		}
 		// A network policy may admit clients and drop the node's own connections.
-		if reply := probeOf(h.fromAgent, pod.Address).Direct; reply == telemetry.Refused || reply == telemetry.Silent && h.fromDirector.VIP != telemetry.Accepted {
+		reply := probeOf(h.fromAgent, pod.Address).Direct
+		silentToAll := reply == telemetry.Silent && h.fromDirector.VIP != telemetry.Accepted
+		if reply == telemetry.Refused || silentToAll {
 			return e.notListening(h, pod), true
 		}
 	}

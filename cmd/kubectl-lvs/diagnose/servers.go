@@ -191,7 +191,7 @@ func (e *evidence) brokenServer(server *telemetry.Server, p telemetry.ServerProb
 			"Make the application listen on all addresses")
 	case p.VIP == telemetry.Refused, p.VIP == "" && p.Direct == telemetry.Refused:
 		return drain(failure(CauseNotListening, "%s refuses connections to port %d", name, e.target.Port), "Start the application, and add a health check")
-	case p.VIP == telemetry.Silent && (hasVIP || p.Direct == telemetry.Silent):
+	case p.VIP == telemetry.Silent && hasVIP, p.VIP == telemetry.Silent && p.Direct == telemetry.Silent:
 		return drain(failure(CauseDroppedOnServer, "%s is up, but does not reply on port %d", name, e.target.Port), "Open the port in the server's firewall")
 	case p.VIP == telemetry.Silent:
 		return e.vipMissing(server, failure(CauseVIPMissing, "%s replies for its own address, but not for the VIP", name).

@@ -54,7 +54,8 @@ func (s *Subject) matches(port *overview.Port, server *overview.Server) bool {
 	if node := cluster.SelectedNode(&server.Server); node != "" {
 		return byAddress || node == s.Node
 	}
-	return server.Kind == telemetry.RealServer && (byAddress || s.pods[types.NamespacedName{Namespace: port.Namespace, Name: server.Pod}])
+	selected := byAddress || s.pods[types.NamespacedName{Namespace: port.Namespace, Name: server.Pod}]
+	return server.Kind == telemetry.RealServer && selected
 }
 
 // usable includes a spare, because it can get new connections at any time.

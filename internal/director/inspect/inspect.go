@@ -36,7 +36,9 @@ type Kernel interface {
 	// Statistics omits services that do not exist. With an error it returns those read so far.
 	Statistics(context.Context, []netstate.ServiceKey) (map[netstate.ServiceKey]telemetry.Statistics, error)
 	// Handshakes counts the TCP connections of the matching clients by destination.
-	Handshakes(ctx context.Context, service netstate.ServiceKey, match func(client netip.Addr) bool) (map[netip.Addr]telemetry.Handshakes, error)
+	Handshakes(
+		ctx context.Context, service netstate.ServiceKey, match func(client netip.Addr) bool,
+	) (map[netip.Addr]telemetry.Handshakes, error)
 }
 
 // Inspector implements export.Source for a director.

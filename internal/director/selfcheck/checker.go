@@ -52,7 +52,9 @@ type Firewall interface {
 }
 
 // Connect connects to services on another host the way a client on the link does.
-type Connect func(ctx context.Context, from vipprobe.Prober, to vipprobe.Director, services []netstate.ServiceKey) ([]vipprobe.Result, error)
+type Connect func(
+	ctx context.Context, from vipprobe.Prober, to vipprobe.Director, services []netstate.ServiceKey,
+) ([]vipprobe.Result, error)
 
 // Store is the part of programmer.Store that a Checker uses.
 type Store interface {

@@ -86,7 +86,9 @@ func (c *Checker) probePeers(ctx context.Context, network Network) {
 
 // connect probes each service of a peer on the network of its VIP. It skips a network that either
 // director lacks.
-func (c *Checker) connect(ctx context.Context, network Network, peer peers.Peer, services []netstate.ServiceKey) (all []vipprobe.Result, err error) {
+func (c *Checker) connect(
+	ctx context.Context, network Network, peer peers.Peer, services []netstate.ServiceKey,
+) (all []vipprobe.Result, err error) {
 	placement := c.env.View().Placement
 	byNetwork := map[netstate.Network][]netstate.ServiceKey{}
 	for _, service := range services {

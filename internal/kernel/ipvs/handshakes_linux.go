@@ -43,7 +43,9 @@ func (t *Table) Handshakes(
 	return counts, nil
 }
 
-func countHandshakes(table io.Reader, service netstate.ServiceKey, match func(netip.Addr) bool) (map[netip.Addr]telemetry.Handshakes, error) {
+func countHandshakes(
+	table io.Reader, service netstate.ServiceKey, match func(netip.Addr) bool,
+) (map[netip.Addr]telemetry.Handshakes, error) {
 	// The columns that ip_vs_conn_seq_show prints.
 	const protocol, client, clientPort, vip, port, destination, state = 0, 1, 2, 3, 4, 5, 7
 	counts, wantPort := map[netip.Addr]telemetry.Handshakes{}, fmt.Sprintf("%04X", service.Port)

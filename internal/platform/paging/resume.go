@@ -61,7 +61,8 @@ func (r *resumer) watch(ctx context.Context, options metav1.ListOptions) (watch.
 	}
 	if !followsList {
 		order, err := resourceversion.CompareResourceVersion(r.awaitServer(ctx), options.ResourceVersion)
-		if behind := err == nil && order < 0; behind || r.interrupted {
+		behind := err == nil && order < 0
+		if behind || r.interrupted {
 			return nil, apierrors.NewResourceExpired("etcd may have been restored")
 		}
 	}

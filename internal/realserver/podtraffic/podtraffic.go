@@ -122,7 +122,9 @@ func (m *Meter) Ports(vip netip.Addr) (ports []telemetry.Port) {
 			ports = append(ports, telemetry.Port{Target: target, Owner: owner})
 		}
 		port := &ports[len(ports)-1]
-		port.Servers = append(port.Servers, telemetry.Server{Kind: telemetry.RealServer, Address: netip.AddrPortFrom(key.Addr, key.Port), Pod: e.Pod})
+		port.Servers = append(port.Servers, telemetry.Server{
+			Kind: telemetry.RealServer, Address: netip.AddrPortFrom(key.Addr, key.Port), Pod: e.Pod,
+		})
 	}
 	return ports
 }
