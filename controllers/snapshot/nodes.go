@@ -258,7 +258,15 @@ func (n *NodeStore) updateDirector(director *v1alpha1.Director, exists bool) nod
 // neither a director nor an agent reports any: without --node-ip, the kubelet can mistake a VIP on
 // the announcement interface for the node's own address.
 func (n *NodeStore) addressesOf(name string) []netip.Addr {
-	own := slices.Concat(n.directors[name].host.addrs, n.agents[name].host.addrs)
+	own := slices.Clone(n.directors[name].host.addrs)
+	hasDirector := len(own) > 0
+	for _, addr := range n.agents[name].host.addrs {
+		// A director takes over a VIP as soon as its node has released it. If a late or stopped agent still
+		// reserved that address, the standbys would lack a VIP that is reported as Ready.
+		if !hasDirector || slices.Contains(n.nodes[name].internal, addr) {
+			own = append(own, addr)
+		}
+	}
 	if len(own) == 0 {
 		own = n.nodes[name].internal
 	}
