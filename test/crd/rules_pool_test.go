@@ -42,6 +42,11 @@ func directorPoolRules() []rule {
 			rejects: patches(syncGroup, "192.168.11.1", "240.0.0.81", "223.255.255.1", "ff02::8:8848", "224.0.0.081", "224.0.0.0/24", "everybody"),
 		},
 		{
+			at: "DirectorPool.spec.notify.stateInterval", message: "must be from 5s to 1h",
+			accepts: patches(`{spec: {notify: {url: "http://10.0.0.9/", stateInterval: "%s"}}}`, "5s", "1m30s", "1h"),
+			rejects: patches(`{spec: {notify: {url: "http://10.0.0.9/", stateInterval: "%s"}}}`, "0s", "4s", "61m"),
+		},
+		{
 			at: "DirectorPool.spec.notify.url", message: "must be a URL that begins with http:// or https://",
 			accepts: patches(`{spec: {notify: {url: "%s"}}}`, "http://10.0.0.9:8080/lvs", "https://alerts.example/a?b=c"),
 			rejects: patches(`{spec: {notify: {url: "%s"}}}`, "10.0.0.9:8080", "ftp://10.0.0.9/", "http:///lvs"),

@@ -35,6 +35,9 @@ func TestManifestsApply(t *testing.T) {
 			t.Errorf("%s has a manifest outside a fenced block", page)
 		}
 		for i, block := range fencedBlock.FindAllStringSubmatch(text, -1) {
+			if block[1] == "console" {
+				continue // It is the output of a tutorial, which test/e2e compares.
+			}
 			// A block with a name, such as "yaml values", is a fragment that another test applies.
 			if slices.Contains([]string{"yaml", "yml"}, block[1]) || apiVersionKey.MatchString(block[2]) {
 				blocks++
