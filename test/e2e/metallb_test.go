@@ -28,7 +28,9 @@ import (
 func migratesFromMetalLB(t *testing.T, s *suite) {
 	const services, addresses = 20, "192.168.11.230-192.168.11.249"
 	s.awaitPair(t)
-	metallb, err := deploy.NewMetalLB(t.Context(), s.lab, t.TempDir(), os.Stdout)
+	guide := s.newReader(t, "guides/from-metallb.md")
+	guide.skipUntil(t, "## 2. Remove MetalLB")
+	metallb, err := deploy.NewMetalLB(t.Context(), s.lab, guide.dir, os.Stdout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,14 +82,7 @@ func migratesFromMetalLB(t *testing.T, s *suite) {
 	check()
 
 	check = s.watchMigration(t, "while MetalLB is deleted", vips, nodePorts, migrationInterval)
-	for _, args := range [][]string{
-		{"--namespace", "metallb-system", "scale", "deployment", "controller", "--replicas", "0"},
-		{"delete", "-f", metallb.Manifest},
-	} {
-		if err := metallb.Kubectl(t.Context(), "", args...); err != nil {
-			t.Fatal(err)
-		}
-	}
+	guide.followUntil(t, "Check the Service")
 	for _, service := range all {
 		if now := s.awaitAddress(t, service); now != before[service.Name] {
 			t.Errorf("the address of %s changed from %s to %s", service.Name, before[service.Name], now)

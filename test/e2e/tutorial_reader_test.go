@@ -73,15 +73,21 @@ func (s *suite) newReader(t *testing.T, page string) *reader {
 	return r
 }
 
-// followUntil saves the values and runs the commands that precede a text of the page.
-func (r *reader) followUntil(t *testing.T, text string) {
+// skipUntil returns the unread part of the page that precedes a text.
+func (r *reader) skipUntil(t *testing.T, text string) string {
 	t.Helper()
 	part, rest, found := strings.Cut(r.unread, text)
 	if !found {
 		t.Fatalf("the rest of the page lacks %q", text)
 	}
 	r.unread = rest
-	for _, block := range fencedBlock.FindAllStringSubmatch(part, -1) {
+	return part
+}
+
+// followUntil saves the values and runs the commands that precede a text of the page.
+func (r *reader) followUntil(t *testing.T, text string) {
+	t.Helper()
+	for _, block := range fencedBlock.FindAllStringSubmatch(r.skipUntil(t, text), -1) {
 		switch block[1] {
 		case "yaml values":
 			noError(t, os.WriteFile(filepath.Join(r.dir, "values.yaml"), []byte(block[2]), 0o600))

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -58,11 +59,30 @@ func TestTutorialQuickStart(t *testing.T) {
 	r.followUntil(t, "## 4.")
 	const announcer = "kubectl get virtualservers -o jsonpath={..display.directors}"
 	active := r.run(t, announcer, "")
+	s.runRunbooks(t, active)
 	r.unread = strings.ReplaceAll(r.unread, director1, active)
 	r.followUntil(t, "Then return the node")
 	r.run(t, announcer+" | grep -v "+active, "")
 	r.run(t, "curl -sf -m 3 http://192.168.11.240/", "")
 	r.followUntil(t, "## Upgrade")
+}
+
+// runRunbooks runs the first command of each runbook against a healthy cluster with one VirtualServer.
+func (s *suite) runRunbooks(t *testing.T, director string) {
+	r := s.newReader(t, "runbooks.md")
+	r.run(t, "go install ./cmd/kubectl-lvs", "")
+	const firstName = " -o jsonpath={.items[0].metadata.name}"
+	placeholders := strings.NewReplacer("NODE", director, "NAMESPACE", "default",
+		"POD", r.run(t, "kubectl -n lvs-operator-system get pods"+firstName, ""),
+		"vs/NAME", "vs/"+r.run(t, "kubectl get virtualservers"+firstName, ""))
+	commands := regexp.MustCompile(`(?m)^    kubectl .*`).FindAllString(r.unread, -1)
+	if len(commands) == 0 {
+		t.Fatal("the runbooks have no commands")
+	}
+	slices.Sort(commands)
+	for _, command := range slices.Compact(commands) {
+		r.run(t, placeholders.Replace(command), "")
+	}
 }
 
 // installKeepalived gives a node Debian's keepalived, and a systemctl that starts and stops it.
