@@ -105,6 +105,10 @@ type DirectorPoolSpec struct {
 	// +optional
 	BGP *BGP `json:"bgp,omitempty"`
 
+	// egress is required if an entry of allow grants egress.
+	// +optional
+	Egress *PoolEgress `json:"egress,omitempty"`
+
 	// allow grants VIPs and real servers to namespaces. Anything that no entry grants is rejected,
 	// so that users cannot take over arbitrary addresses on the network. With no entries, all
 	// VirtualServers are rejected.
@@ -216,6 +220,11 @@ type AllowRule struct {
 	// nodes allows VirtualServers to use nodeSelector. If omitted, no node is allowed.
 	// +optional
 	Nodes *NodeGrant `json:"nodes,omitempty"`
+
+	// egress determines whether pods may open connections from this entry's addresses, and so pass the firewalls
+	// that trust them. Defaults to Denied.
+	// +optional
+	Egress Permission `json:"egress,omitempty"`
 
 	// namespaceSelector selects the namespaces that may use this entry. Defaults to all namespaces.
 	// +kubebuilder:default={}

@@ -107,6 +107,12 @@ type RealServerNodeStatus struct {
 	// +optional
 	HandOnProblem string `json:"handOnProblem,omitempty"`
 
+	// egress lists the VirtualServers from whose addresses pods of this node open connections, sorted by name.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=1024
+	// +optional
+	Egress []NodeEgress `json:"egress,omitempty"`
+
 	// capabilities are the behaviors that the agent has enabled. It enables ServiceDNAT only if
 	// all directors support it. New Services get port ranges only if all agents list PortRanges.
 	// +listType=set

@@ -7,7 +7,7 @@ import (
 // VirtualServerStatus is the state of a VirtualServer as observed by the directors.
 type VirtualServerStatus struct {
 	// conditions are Accepted, Programmed and Ready. The API server's VirtualServer also has HandoverReady, and
-	// omits Ready while it only waits for another host to release the address.
+	// omits Ready while it only waits for another host to release the address. spec.egress adds EgressReady.
 	// +listType=map
 	// +listMapKey=type
 	// +kubebuilder:validation:MaxItems=16
@@ -35,6 +35,10 @@ type VirtualServerStatus struct {
 	// +kubebuilder:validation:MaxItems=64
 	// +optional
 	RealServers []RealServerStatus `json:"realServers,omitempty"`
+
+	// egress is set while spec.egress is granted. The active director of the first address writes it.
+	// +optional
+	Egress *EgressStatus `json:"egress,omitempty"`
 
 	// display holds preformatted values for the columns of kubectl get.
 	// +optional

@@ -75,6 +75,7 @@ type VirtualServerList struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.nodeSelector) || (!has(self.forwardingMethod) || self.forwardingMethod == 'Node') && !(self.scheduler in ['dh', 'fo', 'ovf'])",message="nodeSelector supports only forwardingMethod Node, and not the schedulers dh, fo and ovf"
 // +kubebuilder:validation:XValidation:rule="!has(self.floating) || !has(self.podSelector) && !has(self.serviceName) && !has(self.persistence) && !has(self.slowStart) && self.scheduler == 'wlc'",message="floating cannot be combined with podSelector, serviceName, persistence, slowStart or a scheduler"
 // +kubebuilder:validation:XValidation:rule="!has(self.floating) || has(self.healthChecks) && self.healthChecks.size() > 0",message="floating requires a health check"
+// +kubebuilder:validation:XValidation:rule="!has(self.egress) || has(self.podSelector) || has(self.serviceName) && has(self.egress.podSelector)",message="egress requires podSelector, or serviceName and egress.podSelector"
 type VirtualServerSpec struct {
 	// directorPoolName is the name of the DirectorPool that handles this VirtualServer. Defaults to
 	// "default". It is immutable.
@@ -272,6 +273,11 @@ type VirtualServerSpec struct {
 	// nft_limit. If omitted, there is no limit.
 	// +optional
 	ConnectionLimit *ConnectionLimit `json:"connectionLimit,omitempty"`
+
+	// egress makes pods open their connections from the lowest VIP of their family. The DirectorPool must grant it.
+	// The condition EgressReady reports the result, which does not affect incoming traffic.
+	// +optional
+	Egress *Egress `json:"egress,omitempty"`
 
 	// quorum is the total weight of healthy real servers below which the VirtualServer is not Ready
 	// and the sorry server takes over. If omitted, one healthy server is enough.

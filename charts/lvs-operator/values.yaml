@@ -242,6 +242,8 @@ pool:
   interface: ""
   # spec.gateways of the DirectorPool, for the forwarding method NAT. Example: [{address: 10.0.0.1}].
   gateways: []
+  # spec.egress of the DirectorPool, for entries of allow with egress: Allowed. Example: {podNetworks: [10.244.0.0/16]}.
+  egress: {}
   # spec.bgp of the DirectorPool. Example:
   #
   #   bgp:

@@ -183,6 +183,70 @@ spec:
                 - pods
                 - prepared
                 type: object
+              egress:
+                description: egress lists the VirtualServers from whose addresses
+                  pods of this node open connections, sorted by name.
+                items:
+                  description: NodeEgress is an agent's report on a VirtualServer
+                    whose egress selects pods of its node.
+                  properties:
+                    message:
+                      description: message explains the reason.
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                    observedGeneration:
+                      description: observedGeneration is the generation of the VirtualServer
+                        that the node has applied.
+                      format: int64
+                      minimum: 1
+                      type: integer
+                    pods:
+                      description: pods are the sorted UIDs of the pods whose connections
+                        the node translates.
+                      items:
+                        maxLength: 128
+                        type: string
+                      maxItems: 1024
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    ports:
+                      description: ports are the source ports that the node uses.
+                        Directors return replies only for these.
+                      properties:
+                        first:
+                          description: first is the lowest port.
+                          format: int32
+                          maximum: 65535
+                          minimum: 4096
+                          type: integer
+                        last:
+                          description: last is the highest port.
+                          format: int32
+                          maximum: 65535
+                          minimum: 4096
+                          type: integer
+                      required:
+                      - first
+                      - last
+                      type: object
+                    reason:
+                      description: reason is that of the condition EgressReady. It
+                        is empty if egress works on this node.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                    virtualServer:
+                      description: virtualServer has the form NAMESPACE/NAME.
+                      maxLength: 317
+                      minLength: 1
+                      type: string
+                  required:
+                  - virtualServer
+                  type: object
+                maxItems: 1024
+                type: array
+                x-kubernetes-list-type: atomic
               handOnProblem:
                 description: |-
                   handOnProblem explains why the node cannot forward connections to any of its pods, and how to

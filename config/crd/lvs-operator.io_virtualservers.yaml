@@ -143,6 +143,147 @@ spec:
                       rule: duration(self) >= duration('0s') && duration(self) <=
                         duration('24h')
                 type: object
+              egress:
+                description: |-
+                  egress makes pods open their connections from the lowest VIP of their family. The DirectorPool must grant it.
+                  The condition EgressReady reports the result, which does not affect incoming traffic.
+                properties:
+                  destinations:
+                    description: |-
+                      destinations are the servers that see the VIP, as single addresses, FIRST-LAST ranges or CIDRs. Defaults to all.
+                      For a connection to a Service, the address of its endpoint counts.
+                    items:
+                      description: |-
+                        AddressRange is a set of addresses of one family: a single address ("192.168.11.200"), an
+                        inclusive range ("192.168.11.200-192.168.11.220") or a CIDR ("192.168.11.0/24"). A range whose
+                        end precedes its start is empty.
+                      maxLength: 91
+                      minLength: 2
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be an address in canonical form, a range ADDRESS-ADDRESS
+                          or a network ADDRESS/LENGTH
+                        rule: self.matches('[-/]') || isIP(self) && ip.isCanonical(self)
+                      - message: must be a network in CIDR notation, in canonical
+                          form and without host bits
+                        rule: '!self.contains(''/'') || isCIDR(self) && string(cidr(self).masked())
+                          == self'
+                      - message: must begin with an address in canonical form
+                        rule: '!self.contains(''-'') || isIP(self.substring(0, self.indexOf(''-'')))
+                          && ip.isCanonical(self.substring(0, self.indexOf(''-'')))'
+                      - message: must end with an address in canonical form
+                        rule: '!self.contains(''-'') || isIP(self.substring(self.indexOf(''-'')
+                          + 1)) && ip.isCanonical(self.substring(self.indexOf(''-'')
+                          + 1))'
+                      - message: must begin and end with addresses of the same family
+                        rule: '!self.contains(''-'') || self.substring(0, self.indexOf(''-'')).contains('':'')
+                          == self.substring(self.indexOf(''-'') + 1).contains('':'')'
+                    maxItems: 64
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  except:
+                    description: except removes addresses from destinations. They
+                      see the address that the network plugin chooses.
+                    items:
+                      description: |-
+                        AddressRange is a set of addresses of one family: a single address ("192.168.11.200"), an
+                        inclusive range ("192.168.11.200-192.168.11.220") or a CIDR ("192.168.11.0/24"). A range whose
+                        end precedes its start is empty.
+                      maxLength: 91
+                      minLength: 2
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be an address in canonical form, a range ADDRESS-ADDRESS
+                          or a network ADDRESS/LENGTH
+                        rule: self.matches('[-/]') || isIP(self) && ip.isCanonical(self)
+                      - message: must be a network in CIDR notation, in canonical
+                          form and without host bits
+                        rule: '!self.contains(''/'') || isCIDR(self) && string(cidr(self).masked())
+                          == self'
+                      - message: must begin with an address in canonical form
+                        rule: '!self.contains(''-'') || isIP(self.substring(0, self.indexOf(''-'')))
+                          && ip.isCanonical(self.substring(0, self.indexOf(''-'')))'
+                      - message: must end with an address in canonical form
+                        rule: '!self.contains(''-'') || isIP(self.substring(self.indexOf(''-'')
+                          + 1)) && ip.isCanonical(self.substring(self.indexOf(''-'')
+                          + 1))'
+                      - message: must begin and end with addresses of the same family
+                        rule: '!self.contains(''-'') || self.substring(0, self.indexOf(''-'')).contains('':'')
+                          == self.substring(self.indexOf(''-'') + 1).contains('':'')'
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  podSelector:
+                    description: podSelector selects the pods of the namespace, whether
+                      or not they are ready. Defaults to spec.podSelector.
+                    properties:
+                      matchExpressions:
+                        description: matchExpressions is a list of label selector
+                          requirements. The requirements are ANDed.
+                        items:
+                          description: |-
+                            A label selector requirement is a selector that contains values, a key, and an operator that
+                            relates the key and values.
+                          properties:
+                            key:
+                              description: key is the label key that the selector
+                                applies to.
+                              type: string
+                            operator:
+                              description: |-
+                                operator represents a key's relationship to a set of values.
+                                Valid operators are In, NotIn, Exists and DoesNotExist.
+                              type: string
+                            values:
+                              description: |-
+                                values is an array of string values. If the operator is In or NotIn,
+                                the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                the values array must be empty. This array is replaced during a strategic
+                                merge patch.
+                              items:
+                                type: string
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          required:
+                          - key
+                          - operator
+                          type: object
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      matchLabels:
+                        additionalProperties:
+                          type: string
+                        description: |-
+                          matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                          map is equivalent to an element of matchExpressions, whose key field is "key", the
+                          operator is "In", and the values array contains only "value". The requirements are ANDed.
+                        type: object
+                    type: object
+                    x-kubernetes-map-type: atomic
+                    x-kubernetes-validations:
+                    - message: must have at most 64 labels, 64 expressions and 64
+                        values per expression
+                      rule: (!has(self.matchLabels) || self.matchLabels.size() <=
+                        64) && (!has(self.matchExpressions) || self.matchExpressions.size()
+                        <= 64 && self.matchExpressions.all(e, !has(e.values) || e.values.size()
+                        <= 64))
+                    - message: each operator must be In or NotIn with values, or Exists
+                        or DoesNotExist without values
+                      rule: '!has(self.matchExpressions) || self.matchExpressions.all(e,
+                        e.operator in [''In'', ''NotIn''] ? has(e.values) && e.values.size()
+                        > 0 : e.operator in [''Exists'', ''DoesNotExist''] && (!has(e.values)
+                        || e.values.size() == 0))'
+                  portsPerNode:
+                    description: |-
+                      portsPerNode is the number of source ports of each node with selected pods. It limits the node's connections
+                      to one address and port. All nodes share 61440 ports, so the default of 4096 suffices for 15 nodes. A change
+                      can end open connections.
+                    format: int32
+                    maximum: 61440
+                    minimum: 256
+                    type: integer
+                type: object
               floating:
                 description: |-
                   floating sends the new connections of all ports to the one healthy real server with the highest weight,
@@ -1296,6 +1437,9 @@ spec:
             - message: floating requires a health check
               rule: '!has(self.floating) || has(self.healthChecks) && self.healthChecks.size()
                 > 0'
+            - message: egress requires podSelector, or serviceName and egress.podSelector
+              rule: '!has(self.egress) || has(self.podSelector) || has(self.serviceName)
+                && has(self.egress.podSelector)'
           status:
             default:
               observedGeneration: 0
@@ -1346,7 +1490,7 @@ spec:
               conditions:
                 description: |-
                   conditions are Accepted, Programmed and Ready. The API server's VirtualServer also has HandoverReady, and
-                  omits Ready while it only waits for another host to release the address.
+                  omits Ready while it only waits for another host to release the address. spec.egress adds EgressReady.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -1432,6 +1576,56 @@ spec:
                       realServers is the number of ready real servers out of the total, such as "2/2". It is "-"
                       with the forwarding method ClusterProxy.
                     maxLength: 32
+                    type: string
+                type: object
+              egress:
+                description: egress is set while spec.egress is granted. The active
+                  director of the first address writes it.
+                properties:
+                  ranges:
+                    description: |-
+                      ranges lists the source ports of each node. A node without selected pods keeps its range until another node
+                      needs it. Such ranges come first, starting with the one that has been idle longest.
+                    items:
+                      description: EgressRange is the source ports of one node.
+                      properties:
+                        node:
+                          description: node is the name of the node.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        ports:
+                          description: ports apply to TCP and UDP in both families.
+                          properties:
+                            first:
+                              description: first is the lowest port.
+                              format: int32
+                              maximum: 65535
+                              minimum: 4096
+                              type: integer
+                            last:
+                              description: last is the highest port.
+                              format: int32
+                              maximum: 65535
+                              minimum: 4096
+                              type: integer
+                          required:
+                          - first
+                          - last
+                          type: object
+                      required:
+                      - node
+                      - ports
+                      type: object
+                    maxItems: 240
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  solePod:
+                    description: |-
+                      solePod is the UID of the only selected pod, while it is ready. Its UDP flows from a target port leave from the
+                      matching port of the VIP.
+                    maxLength: 128
+                    minLength: 1
                     type: string
                 type: object
               observedGeneration:

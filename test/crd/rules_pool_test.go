@@ -2,6 +2,10 @@
 
 package crd
 
+import (
+	"slices"
+)
+
 const (
 	clients      = `{spec: {sourceRanges: [203.0.113.1, "%s"]}}`
 	notARange    = "must be an address in canonical form, a range ADDRESS-ADDRESS or a network ADDRESS/LENGTH"
@@ -100,7 +104,7 @@ func directorPoolRules() []rule {
 	for at, format := range map[string]string{"addresses": allowVIP, "realServers": allowServer} {
 		rules = append(rules, rangeRules("DirectorPool.spec.allow[]."+at+"[]", format)...)
 	}
-	return append(rules, rangeRules("VirtualServer.spec.sourceRanges[]", clients)...)
+	return slices.Concat(rules, rangeRules("VirtualServer.spec.sourceRanges[]", clients), egressRules())
 }
 
 func rangeRules(at, format string) []rule {

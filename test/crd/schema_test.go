@@ -22,6 +22,8 @@ func unbounded(path string) bool {
 var longLists = map[string]bool{
 	"AddressClaim.spec.heldFor[].ports":    true,
 	"AddressClaim.spec.holders[].ports":    true,
+	"RealServerNode.status.egress":         true,
+	"RealServerNode.status.egress[].pods":  true,
 	"RealServerNode.status.handedOnPods":   true,
 	"RealServerNode.status.virtualServers": true,
 	"VirtualServer.spec.ports":             true,

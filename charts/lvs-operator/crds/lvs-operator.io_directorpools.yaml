@@ -102,6 +102,14 @@ spec:
                       maxItems: 64
                       type: array
                       x-kubernetes-list-type: set
+                    egress:
+                      description: |-
+                        egress determines whether pods may open connections from this entry's addresses, and so pass the firewalls
+                        that trust them. Defaults to Denied.
+                      enum:
+                      - Allowed
+                      - Denied
+                      type: string
                     name:
                       description: |-
                         name identifies the entry in the Service annotation lvs-operator.io/range. It must be unique
@@ -879,6 +887,46 @@ spec:
                     maximum: 255
                     minimum: 0
                     type: integer
+                type: object
+              egress:
+                description: egress is required if an entry of allow grants egress.
+                properties:
+                  podNetworks:
+                    description: |-
+                      podNetworks contain the addresses of all pods, such as 10.244.0.0/16. Connections to them are not translated,
+                      and a pod outside them cannot use egress.
+                    items:
+                      description: |-
+                        AddressRange is a set of addresses of one family: a single address ("192.168.11.200"), an
+                        inclusive range ("192.168.11.200-192.168.11.220") or a CIDR ("192.168.11.0/24"). A range whose
+                        end precedes its start is empty.
+                      maxLength: 91
+                      minLength: 2
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be an address in canonical form, a range ADDRESS-ADDRESS
+                          or a network ADDRESS/LENGTH
+                        rule: self.matches('[-/]') || isIP(self) && ip.isCanonical(self)
+                      - message: must be a network in CIDR notation, in canonical
+                          form and without host bits
+                        rule: '!self.contains(''/'') || isCIDR(self) && string(cidr(self).masked())
+                          == self'
+                      - message: must begin with an address in canonical form
+                        rule: '!self.contains(''-'') || isIP(self.substring(0, self.indexOf(''-'')))
+                          && ip.isCanonical(self.substring(0, self.indexOf(''-'')))'
+                      - message: must end with an address in canonical form
+                        rule: '!self.contains(''-'') || isIP(self.substring(self.indexOf(''-'')
+                          + 1)) && ip.isCanonical(self.substring(self.indexOf(''-'')
+                          + 1))'
+                      - message: must begin and end with addresses of the same family
+                        rule: '!self.contains(''-'') || self.substring(0, self.indexOf(''-'')).contains('':'')
+                          == self.substring(self.indexOf(''-'') + 1).contains('':'')'
+                    maxItems: 64
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: set
+                required:
+                - podNetworks
                 type: object
               election:
                 default: {}
