@@ -49,6 +49,7 @@ type guardConfig struct {
 	directors *[]net.HardwareAddr
 	sync      *ipvs.Sync
 	nat       *netstate.Translation
+	egress    *[]netstate.EgressReturn
 	// features are those of all entries that this process has added.
 	features guard.Features
 }
@@ -150,7 +151,7 @@ func missingNFT(module nft.Module) kmod.Missing {
 func (g *Guard) settings(config guardConfig) (guard.Settings, error) {
 	s := guard.Settings{
 		Uplink: config.node.Interface, Secondary: config.node.Secondary, Links: config.node.Links, Directors: config.directors,
-		Features: config.features, NAT: config.nat,
+		Features: config.features, NAT: config.nat, Egress: config.egress,
 	}
 	cilium, err := g.links.Resolve(nft.CiliumLink)
 	if err != nil {

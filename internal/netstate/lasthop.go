@@ -32,7 +32,11 @@ type LastHop struct {
 	// Vacated has the sorted addresses of each service's deleted pods. Their connections end, because another pod
 	// may get the address. No rule depends on it, so Equal ignores it.
 	Vacated map[ServiceKey][]netip.Addr
+	Egress  Egress
 }
+
+// Empty reports whether the node needs no rules.
+func (h LastHop) Empty() bool { return len(h.Delivered)+len(h.Services)+len(h.Egress.Sources) == 0 }
 
 // ServicePorts holds the ports of the services that have more than one.
 type ServicePorts map[ServiceKey][]PortRange
@@ -122,7 +126,7 @@ func (b Backends) Preferred() []Backend {
 // Equal reports whether two configurations are the same.
 func (h LastHop) Equal(other LastHop) bool {
 	return maps.Equal(h.Delivered, other.Delivered) && maps.EqualFunc(h.Services, other.Services, Backends.Equal) &&
-		maps.EqualFunc(h.Ports, other.Ports, slices.Equal) && slices.Equal(h.Uplinks, other.Uplinks) &&
+		maps.EqualFunc(h.Ports, other.Ports, slices.Equal) && slices.Equal(h.Uplinks, other.Uplinks) && h.Egress.Equal(other.Egress) &&
 		maps.Equal(h.Tunneled, other.Tunneled) && slices.Equal(h.Returning, other.Returning) && slices.Equal(h.Bridged, other.Bridged)
 }
 

@@ -37,6 +37,8 @@ var nodes = map[string]func(context.Context, *netlab.NS) error{
 	"director-racks":        otherRacks,
 	"director-flow-cache":   cacheTags,
 	"director-limits":       connectionLimits,
+	"director-egress":       egressReplies,
+	"node-egress":           egressSources,
 	"host-tunnels":          tunnels,
 }
 
@@ -242,4 +244,28 @@ func connectionLimits(ctx context.Context, ns *netlab.NS) error {
 		err = errors.Join(err, guardOf(ns).Change(ctx, netstate.GuardChange{Verb: netstate.Add, Entry: entry}))
 	}
 	return err
+}
+
+var sourcePorts = netstate.SourcePorts{First: 4096, Last: 8191}
+
+func egressReplies(ctx context.Context, ns *netlab.NS) error {
+	settings := pair()
+	settings.Egress = &[]netstate.EgressReturn{
+		{VIP: vip4, Ports: sourcePorts, Delivery: netstate.DeliveryAddress(peer4)},
+		{VIP: vip6, Ports: sourcePorts, Delivery: netstate.DeliveryAddress(peer6)},
+	}
+	return director(ctx, ns, settings)
+}
+
+func egressSources(ctx context.Context, ns *netlab.NS) error {
+	pods := netstate.AddrRanges{{First: addr("10.244.0.0"), Last: addr("10.244.255.255")}, {First: addr("fd00::"), Last: addr("fd00::ffff")}}
+	served := []netstate.ServedPorts{{Pod: netstate.SourcePorts{First: 1053, Last: 1053}, VIP: netstate.SourcePorts{First: 53, Last: 53}}}
+	source := netstate.EgressSource{Ports: sourcePorts, Except: pods, Served: served, Mark: netstate.ReplyMark}
+	return lastHop(ctx, ns, netstate.LastHop{Egress: netstate.Egress{
+		Sources:     map[netip.Addr]netstate.EgressSource{vip4: source, vip6: source},
+		Pods:        map[netip.Addr]netip.Addr{pod4.Addr: vip4, pod6.Addr: vip6},
+		Internal:    []netip.Addr{peer4, peer6},
+		PodNetworks: pods,
+		Known:       []netip.Addr{secondPod4.Addr},
+	}})
 }

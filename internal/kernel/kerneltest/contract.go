@@ -35,6 +35,8 @@ type Kernel interface {
 	Digests(context.Context) (map[netstate.Key]uint64, error)
 	DigestOf(netstate.Key, netstate.State) (uint64, bool)
 	SetTranslation(context.Context, netstate.Translation) error
+	SetEgress(context.Context, []netstate.EgressReturn) error
+	Egress(context.Context) ([]netstate.EgressReturn, error)
 	CheckForwarding(context.Context, netip.Addr) error
 }
 
@@ -62,6 +64,7 @@ func Contract(t *testing.T, newClient func(t *testing.T) Kernel) {
 		"any state can follow any other":                  anyTransition,
 		"keys can be changed concurrently":                worksConcurrently,
 		"a failed operation does not stop the others":     failsAlone,
+		"Egress reads what SetEgress wrote":               readsEgress,
 		"Intact detects deleted services":                 detectsDeletion,
 		"a change affects only the digest of its key":     digests,
 		"DigestOf predicts the digests of plain services": predictsDigests,

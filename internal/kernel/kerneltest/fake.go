@@ -27,6 +27,7 @@ type Fake struct {
 	connections map[netstate.DestinationKey]netstate.Connections
 	order       map[netstate.ServiceKey][]netstate.DestinationKey
 	applied     []netstate.Op
+	egress      []netstate.EgressReturn
 }
 
 // NewFake returns a kernel with IPVS, all schedulers except twos, eth0 and the given interfaces.

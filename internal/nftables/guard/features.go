@@ -24,6 +24,8 @@ const (
 	Limited
 	// Translated follows from Settings.NAT instead of from an entry.
 	Translated
+	// Egress applies only while Settings.Egress is unknown.
+	Egress
 )
 
 // Has reports whether all of the other features are included.
@@ -47,6 +49,9 @@ func (f Features) withExisting(conn *nftables.Conn) Features {
 		}
 		if !f.Has(Translated) && mayHaveElements(conn, existing, serverSet(family)) {
 			f |= Translated
+		}
+		if existing[egressSet(family).Name] && mayHaveElements(conn, existing, egressSet(family)) {
+			f |= Egress
 		}
 	}
 	for _, set := range entrySets(Ranges) {

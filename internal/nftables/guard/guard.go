@@ -56,6 +56,7 @@ type Settings struct {
 	Relay     *Relay
 	Sync      *Sync
 	NAT       *netstate.Translation
+	Egress    *[]netstate.EgressReturn
 	// Features must include those of the entries that are about to be added. Ensure adds those of
 	// the existing entries.
 	Features Features

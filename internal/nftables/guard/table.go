@@ -35,6 +35,8 @@ var (
 	clientsChain    = nft.ChainSpec{Name: "clients"}
 	syncChain       = nft.ChainSpec{Name: "sync-senders"}
 	toVIPChain      = nft.ChainSpec{Name: "to-vip"}
+	// After preroutingChain has tagged a packet.
+	egressChain = nft.ChainSpec{Name: "egress-replies", Hook: nftables.ChainHookPrerouting, Priority: -290}
 	// After connection tracking, before any rule reads its result.
 	lostInChain = nft.ChainSpec{Name: "lost-in", Hook: nftables.ChainHookPrerouting, Priority: -199}
 	// After all filters, before IPVS.
@@ -94,6 +96,7 @@ func describe(s Settings) nft.Table {
 	t.Chains = append(t.Chains, handshakes.Placeholder(inetTable()))
 	addCilium(&t, s)
 	addRelay(&t, s)
+	addEgress(&t, s)
 	addMissingServiceDrop(&t, s)
 	addSyncFilter(&t, s.Sync)
 	if s.Features.Has(Ranges) {

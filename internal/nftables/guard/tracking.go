@@ -32,7 +32,7 @@ func addTracking(t *nft.Table, s Settings) {
 	out.Add(outputRules(localClients && s.Features.Has(Translated))...)
 	t.Chains = append(t.Chains, in, out)
 	for _, f := range nft.Families {
-		t.AddChain(inetTable(), toVIPChain.For(f), toVIPRules(f, s.uplinks(), localClients)...)
+		t.AddChain(inetTable(), toVIPChain.For(f), toVIPRules(f, s)...)
 		t.AddChain(inetTable(), toVIPOutChain.For(f), toVIPOutRules(f, localClients)...)
 	}
 }
@@ -65,10 +65,12 @@ func preroutingRules(localClients bool) []nft.Rule {
 //   - Drop new connections above a limit.
 //   - Accept packets for the cluster's service proxy unchanged.
 //   - Untrack and accept packets for the other services.
+//   - Tag the replies to connections from the VIP.
 //   - Drop the remaining TCP, UDP and SCTP packets.
 //   - Untrack everything else, notably ICMP errors, which IPVS forwards to real servers. A tracked
 //     error about an untracked connection would be INVALID, and firewalls would drop it.
-func toVIPRules(f nft.Family, on uplinks, localClients bool) []nft.Rule {
+func toVIPRules(f nft.Family, s Settings) []nft.Rule {
+	on, localClients := s.uplinks(), s.tracksLocalClients()
 	rules := []nft.Rule{
 		f.Rule("later fragments", f.IsLaterFragment(), nft.Accept()),
 		enforceSourceRanges(f),
@@ -89,7 +91,9 @@ func toVIPRules(f nft.Family, on uplinks, localClients bool) []nft.Rule {
 		// A process has the VIP as its source. The replies of a server on this node arrive already translated.
 		rules = append(rules, nft.NewRule("replies of this node to itself", nft.IIFName.Is("lo"), nft.IsReply(), nft.Accept()))
 	}
-	return append(rules, f.Rule("services", isService(f), nft.Counter(), nft.NoTrack(), nft.Accept()),
+	rules = append(rules, f.Rule("services", isService(f), nft.Counter(), nft.NoTrack(), nft.Accept()))
+	rules = append(rules, tagEgressReplies(f, s)...)
+	return append(rules,
 		nft.NewRule("no service", protocolHasPorts(), nft.Drop()),
 		nft.NewRule("untracked", nft.NoTrack()))
 }

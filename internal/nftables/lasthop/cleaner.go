@@ -47,7 +47,7 @@ func (c *cleaner) reconcile(deleteFlows deleter) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	failure := c.failure
-	audit := len(c.desired.udp) > 0 && !c.running && time.Now().After(c.auditAt)
+	audit := len(c.desired.udp)+len(c.desired.egress.Pods) > 0 && !c.running && time.Now().After(c.auditAt)
 	if c.outdated || failure != nil || audit {
 		c.due = !c.desired.empty()
 	}
@@ -68,7 +68,7 @@ func (c *cleaner) run(deleteFlows deleter) {
 	defer c.mu.Unlock()
 	for c.due {
 		c.due = false
-		all, start := len(c.desired.udp) > 0, time.Now()
+		all, start := len(c.desired.udp)+len(c.desired.sources) > 0, time.Now()
 		c.mu.Unlock()
 		err := deleteFlows(all, c.isStale)
 		c.mu.Lock()

@@ -33,6 +33,10 @@ type flow struct {
 	replierPort uint16
 	// established is true for a TCP connection between its handshake and its first FIN.
 	established bool
+	// unanswered is true for one that has only sent SYNs.
+	unanswered bool
+	// source is the origin after SNAT.
+	source netip.AddrPort
 }
 
 // deleteFlows is a deleter.
@@ -43,7 +47,11 @@ func (h *LastHop) deleteFlows(all bool, match func(flow) bool) error {
 	}
 	defer writer.Close() //nolint:errcheck // every deletion was acknowledged
 	var failure error
-	err = eachFlow(h.NetNS, all, func(f flow, message []byte) {
+	var status uint32
+	if !all {
+		status = nft.StatusDNAT
+	}
+	err = eachFlow(h.NetNS, status, func(f flow, message []byte) {
 		if match(f) {
 			failure = cmp.Or(failure, deleteFlow(writer, message))
 		}
@@ -51,9 +59,9 @@ func (h *LastHop) deleteFlows(all bool, match func(flow) bool) error {
 	return cmp.Or(err, failure)
 }
 
-// eachFlow visits the DNAT flows, or all. It streams the table and retains no flows, because a busy node
+// eachFlow visits the flows with some status bits. It streams the table and retains no flows, because a busy node
 // tracks millions. On a kernel without nf_conntrack_netlink it visits none.
-func eachFlow(ns int, all bool, visit func(f flow, message []byte)) error {
+func eachFlow(ns int, status uint32, visit func(f flow, message []byte)) error {
 	at := netns.None()
 	if ns != 0 {
 		at = netns.NsHandle(ns)
@@ -69,9 +77,9 @@ func eachFlow(ns int, all bool, visit func(f flow, message []byte)) error {
 	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_CTNETLINK<<8|nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP)
 	request.Sockets = map[int]*nl.SocketHandle{unix.NETLINK_NETFILTER: {Socket: reader}}
 	request.AddData(&nl.Nfgenmsg{NfgenFamily: unix.AF_UNSPEC, Version: nl.NFNETLINK_V0})
-	if !all {
-		request.AddData(nl.NewRtAttr(nl.CTA_STATUS, nl.BEUint32Attr(nft.StatusDNAT)))
-		request.AddData(nl.NewRtAttr(ctaStatusMask, nl.BEUint32Attr(nft.StatusDNAT)))
+	if status != 0 {
+		request.AddData(nl.NewRtAttr(nl.CTA_STATUS, nl.BEUint32Attr(status)))
+		request.AddData(nl.NewRtAttr(ctaStatusMask, nl.BEUint32Attr(status)))
 	}
 	err = request.ExecuteIter(unix.NETLINK_NETFILTER, 0, func(message []byte) bool {
 		if f, ok := parseFlow(message); ok {
@@ -128,6 +136,8 @@ func parseFlow(message []byte) (flow, bool) {
 		service: netstate.ServiceKey{Key: netstate.Key{Addr: original.dest}, Protocol: original.protocol, Port: original.destPort},
 		origin:  netstate.ServiceKey{Key: netstate.Key{Addr: original.source}, Protocol: original.protocol, Port: original.sourcePort},
 		replier: reply.source, replierPort: reply.sourcePort, established: len(tcpState) == 1 && tcpState[0] == nl.TCP_CONNTRACK_ESTABLISHED,
+		unanswered: len(tcpState) == 1 && tcpState[0] == nl.TCP_CONNTRACK_SYN_SENT,
+		source:     netip.AddrPortFrom(reply.dest, reply.destPort),
 	}
 	return f, attributes.Err() == nil && original.dest.IsValid() && reply.source.IsValid()
 }

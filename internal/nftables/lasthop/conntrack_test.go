@@ -32,6 +32,7 @@ func FuzzParseFlow(f *testing.F) {
 	message := flowMessage(vip, pod)
 	want := flow{service: netstate.ServiceKey{Key: netstate.Key{Addr: vip}, Protocol: netstate.UDP, Port: 53}, replier: pod}
 	want.origin = netstate.ServiceKey{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.10")}, Protocol: netstate.UDP}
+	want.source = netip.MustParseAddrPort("192.0.2.10:53")
 	if got, ok := parseFlow(message); !ok || got != want {
 		f.Errorf("parseFlow = %+v, %t, want %+v", got, ok, want)
 	}

@@ -135,7 +135,7 @@ func readVolumes(conn *nftables.Conn, f nft.Family, set string) (map[netstate.De
 func (c Counters) Connections(ports netstate.ServicePorts) (map[netstate.DestinationKey]netstate.Connections, error) {
 	all := map[netstate.DestinationKey]netstate.Connections{}
 	ranges := indexRanges(ports)
-	err := eachFlow(c.NetNS, false, func(f flow, _ []byte) {
+	err := eachFlow(c.NetNS, nft.StatusDNAT, func(f flow, _ []byte) {
 		f = ranges.normalize(f)
 		key := netstate.DestinationKey{Service: f.service, Addr: f.replier, Port: f.replierPort}
 		count := all[key]

@@ -3,6 +3,7 @@
 //
 // Start with LastHop.Set in lasthop.go. table.go lists the fixed chains and sets, and service.go
 // writes the chain of one service. affinity.go and divert.go add session affinity and the path of
-// the node's own clients, and ranges.go adds port ranges. tunnels.go is a separate table that filters
+// the node's own clients, and ranges.go adds port ranges. egress.go translates the connections that pods
+// open. tunnels.go is a separate table that filters
 // decapsulated packets, and counters.go is another that counts the traffic of each pod.
 package lasthop

@@ -20,6 +20,9 @@ type desiredFlows struct {
 	// inherited are the VIPs of an earlier process's table, whose services may no longer exist.
 	inherited map[netip.Addr]bool
 	ranges    rangeIndex
+	// sources are the current and former VIPs of egress.
+	sources map[netip.Addr]bool
+	egress  netstate.Egress
 }
 
 // udpTargets are the backends to which the rules translate the flows of one service.
@@ -34,6 +37,7 @@ type udpTargets struct {
 // seconds on a busy node.
 func desiredFlowsOf(hop netstate.LastHop, used map[netip.Addr]bool) desiredFlows {
 	d := desiredFlows{udp: map[netstate.ServiceKey]udpTargets{}, ended: map[netstate.ServiceKey][]netip.Addr{}, ranges: indexRanges(hop.Ports)}
+	d.egress = netstate.Egress{Sources: hop.Egress.Sources, Pods: hop.Egress.Pods, Internal: hop.Egress.Internal}
 	for service := range hop.Delivered {
 		backends := hop.Services[service]
 		ended := slices.DeleteFunc(slices.Clone(backends.Failed), func(pod netip.Addr) bool { return !used[pod] })
@@ -59,10 +63,33 @@ func udpTargetsOf(backends netstate.Backends) udpTargets {
 	return targets
 }
 
-func (d desiredFlows) empty() bool { return len(d.udp)+len(d.ended)+len(d.inherited) == 0 }
+func (d desiredFlows) empty() bool {
+	return len(d.udp)+len(d.ended)+len(d.inherited)+len(d.sources) == 0
+}
+
+// hasWrongSource reports whether a flow has a VIP or a port that its pod no longer has. A UDP flow must also get the VIP
+// that its pod has gained.
+func (d desiredFlows) hasWrongSource(f flow) bool {
+	pod := f.origin.Key.Addr
+	vip, selected := d.egress.Pods[pod]
+	fromVIP := d.sources[f.source.Addr()] && f.source.Addr() != pod
+	ports := d.egress.Sources[vip].Ports
+	switch {
+	case !selected:
+		return fromVIP
+	case f.origin.Protocol == netstate.UDP && d.egress.Applies(vip, f.replier):
+		ports = d.egress.Sources[vip].UDPPorts(f.origin.Port)
+	case f.origin.Protocol == netstate.UDP, !fromVIP:
+		return fromVIP
+	}
+	return f.source.Addr() != vip || !ports.Contains(f.source.Port())
+}
 
 // isStale reports whether to delete a flow. A UDP client then moves, and a TCP client gets a reset.
 func (d desiredFlows) isStale(f flow) bool {
+	if d.hasWrongSource(f) {
+		return true
+	}
 	if len(d.udp[d.ranges.normalize(flow{service: f.origin}).service].pods) > 0 {
 		// A late reply has created this entry. The client's packets would count as its replies, and pass no rule.
 		return true

@@ -3,6 +3,8 @@ package lasthop
 import (
 	"context"
 	"fmt"
+	"maps"
+	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -35,10 +37,14 @@ type LastHop struct {
 	noReset bool
 	// missing are the modules that the kernel lacked when the table was last written from scratch.
 	missing nft.Modules
-	cleaner cleaner
+	// hasTimeouts is the result of nft.Namespace.HasTimeouts, while the table has egress.
+	hasTimeouts bool
+	cleaner     cleaner
 	// usedPods are the pods to which this process or its predecessor may have forwarded connections. It is nil before
 	// the first Set.
 	usedPods map[netip.Addr]bool
+	// usedSources are the VIPs to which they may have translated connections.
+	usedSources map[netip.Addr]bool
 }
 
 // Set applies the desired state, atomically for each service. It replaces the table of an earlier
@@ -51,7 +57,7 @@ func (h *LastHop) Set(ctx context.Context, want netstate.LastHop) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if len(want.Delivered)+len(want.Services) == 0 {
+	if want.Empty() {
 		h.expectFlows(want)
 		if err := h.remove(); err != nil {
 			return err
@@ -78,7 +84,8 @@ func (h *LastHop) Set(ctx context.Context, want netstate.LastHop) error {
 func (h *LastHop) expectFlows(want netstate.LastHop) {
 	var inherited map[netip.Addr]bool
 	if h.usedPods == nil {
-		inherited = h.listVIPs()
+		inherited = h.listAddresses(vipSet)
+		h.usedSources = h.listAddresses(portSet)
 		h.usedPods = map[netip.Addr]bool{}
 		for _, backends := range want.Services {
 			for _, pod := range backends.Failed {
@@ -93,26 +100,43 @@ func (h *LastHop) expectFlows(want netstate.LastHop) {
 	}
 	desired := desiredFlowsOf(want, h.usedPods)
 	desired.inherited = inherited
+	for vip := range want.Egress.Sources {
+		h.usedSources[vip] = true
+	}
+	desired.sources = maps.Clone(h.usedSources)
 	h.cleaner.expect(desired, h.written == nil)
 }
 
-// listVIPs returns the VIPs of the kernel's table, or nil without one.
-func (h *LastHop) listVIPs() map[netip.Addr]bool {
+// listAddresses returns the addresses with which the keys of a set begin, or none if it cannot be read.
+func (h *LastHop) listAddresses(set func(nft.Family) *nftables.Set) map[netip.Addr]bool {
+	addresses := map[netip.Addr]bool{}
+	keys, _ := h.keysOf(set)
+	for _, key := range keys {
+		size := net.IPv4len
+		if len(key) >= net.IPv6len {
+			size = net.IPv6len
+		}
+		addresses[nft.ParseAddress(key[:min(size, len(key))])] = true
+	}
+	return addresses
+}
+
+// keysOf reads a set of both families.
+func (h *LastHop) keysOf(set func(nft.Family) *nftables.Set) (keys [][]byte, _ error) {
 	conn, err := h.namespace().Connect()
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	vips := map[netip.Addr]bool{}
 	for _, f := range nft.Families {
-		elements, err := conn.GetSetElements(vipSet(f))
+		elements, err := conn.GetSetElements(set(f))
 		if err != nil {
-			return nil
+			return nil, err
 		}
 		for _, element := range elements {
-			vips[nft.ParseAddress(element.Key)] = true
+			keys = append(keys, element.Key)
 		}
 	}
-	return vips
+	return keys, nil
 }
 
 // replace updates the table, or rewrites it if that is not possible.
@@ -205,7 +229,7 @@ func (h *LastHop) write(fill func(*writer) error) error {
 	if err != nil {
 		return err
 	}
-	if err := fill(&writer{conn: conn, noReset: h.noReset, missing: h.missing}); err != nil {
+	if err := fill(&writer{conn: conn, noReset: h.noReset, missing: h.missing, hasTimeouts: h.hasTimeouts}); err != nil {
 		return err
 	}
 	return conn.Flush()

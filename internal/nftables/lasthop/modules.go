@@ -28,6 +28,13 @@ func (h *LastHop) supported(ctx context.Context, want netstate.LastHop) (netstat
 	if missing := slices.DeleteFunc(required, func(m nft.Module) bool { return !h.missing.HasAny(m) }); len(missing) > 0 {
 		return want, fmt.Errorf("%w: missing %v, so %s", nft.ErrNoNftables, missing, nft.LastHopImpact)
 	}
+	hadEgress := h.written != nil && len(h.written.Egress.Sources) > 0
+	if !hadEgress && len(want.Egress.Sources) > 0 {
+		var err error
+		if h.hasTimeouts, err = h.namespace().HasTimeouts(); err != nil {
+			return want, err
+		}
+	}
 	if !h.missing.HasAny(nft.ModuleHash, nft.ModuleNumgen) {
 		return want, nil
 	}

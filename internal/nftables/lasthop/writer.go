@@ -14,9 +14,9 @@ import (
 // writer queues one transaction on the table.
 type writer struct {
 	conn *nftables.Conn
-	// noReset and missing are those of the LastHop.
-	noReset bool
-	missing nft.Modules
+	// The other fields are those of the LastHop.
+	noReset, hasTimeouts bool
+	missing              nft.Modules
 }
 
 // build queues the whole table in place of the existing one. Clients with session affinity keep
@@ -25,7 +25,7 @@ func (w *writer) build(want netstate.LastHop) error {
 	clients := readAffinity(w.conn, want)
 	w.conn.AddTable(podsTable())
 	w.conn.DelTable(podsTable())
-	if err := w.writeLayout(nil); err != nil {
+	if err := w.writeLayout(netstate.LastHop{}); err != nil {
 		return err
 	}
 	if err := w.change(netstate.LastHop{}, want); err != nil {
@@ -35,9 +35,10 @@ func (w *writer) build(want netstate.LastHop) error {
 }
 
 // writeLayout queues the fixed sets, and replaces the rules of the fixed chains.
-func (w *writer) writeLayout(ports netstate.ServicePorts) error {
+func (w *writer) writeLayout(want netstate.LastHop) error {
 	t := layout(w.noReset)
-	if ports.HasRanges() {
+	addEgress(&t, want.Egress)
+	if want.Ports.HasRanges() {
 		t.Sets = append(t.Sets, rangeSets()...)
 		t.ExtendToRanges(rangesPrefix)
 	}
@@ -57,10 +58,10 @@ func (w *writer) changeLayout(have, want netstate.LastHop) error {
 			return err
 		}
 	}
-	if have.Ports.HasRanges() == want.Ports.HasRanges() {
+	if have.Ports.HasRanges() == want.Ports.HasRanges() && sameEgressLayout(have.Egress, want.Egress) {
 		return nil
 	}
-	return w.writeLayout(want.Ports)
+	return w.writeLayout(want)
 }
 
 // change queues the difference between two states. Only services that differ are written.
@@ -74,10 +75,14 @@ func (w *writer) change(have, want netstate.LastHop) error {
 			return err
 		}
 	}
+	if err := w.writeEgress(have.Egress, want.Egress); err != nil {
+		return err
+	}
 	if err := w.changeElements(setElements(outgoing), setElements(incoming), want); err != nil {
 		return err
 	}
 	// The kernel deletes a chain or a set only after everything that refers to it.
+	w.deleteEgress(have.Egress, want.Egress)
 	for service, before := range outgoing.Services {
 		after, stays := want.Services[service]
 		if !stays {
@@ -95,7 +100,7 @@ func (w *writer) change(have, want netstate.LastHop) error {
 // is removed only if no service needs it.
 func (w *writer) changeElements(remove, add map[string]map[string]nftables.SetElement, want netstate.LastHop) error {
 	var desired map[string]map[string]nftables.SetElement
-	for _, s := range append(fixedSets(), rangeSets()...) {
+	for _, s := range slices.Concat(fixedSets(), rangeSets(), egressSets()) {
 		name := s.Set.Name
 		removed := subtract(remove[name], add[name])
 		if len(removed) > 0 && desired == nil {
@@ -123,6 +128,9 @@ func difference(one, other netstate.LastHop) netstate.LastHop {
 		Delivered: map[netstate.ServiceKey]netstate.Present{}, Services: map[netstate.ServiceKey]netstate.Backends{}, Tunneled: map[netip.Addr]uint16{},
 		Ports: one.Ports, Returning: without(one.Returning, other.Returning), Bridged: without(one.Bridged, other.Bridged),
 		Uplinks: without(one.Uplinks, other.Uplinks),
+	}
+	if !one.Egress.Equal(other.Egress) {
+		part.Egress = one.Egress
 	}
 	for vip, size := range one.Tunneled {
 		if other.Tunneled[vip] != size {
@@ -160,6 +168,7 @@ func setElements(of netstate.LastHop) map[string]map[string]nftables.SetElement 
 			add(portElement(to, service.Key.Addr, ports, chain))
 		}
 	}
+	addEgressElements(of.Egress, add)
 	for _, link := range of.Returning {
 		add(returningSet(), nftables.SetElement{Key: nft.InterfaceName(link)})
 	}

@@ -87,6 +87,12 @@ func InNetwork(address AddressField, network netip.Prefix) Expr {
 	return Prefix(address, network.Bits()).Is(network.Masked().Addr())
 }
 
+// QuotedSPort is the source port of the packet in an ICMP error. It assumes that there are no IP options.
+func (f Family) QuotedSPort() Selector[uint16] {
+	const icmpHeaderLen = 8
+	return TransportHeader.Uint16(icmpHeaderLen + f.dest + f.AddressLen)
+}
+
 // TCPPacket selects the fields of a TCP packet, which may be inside a tunnel packet.
 type TCPPacket struct {
 	// Match must precede the use of the fields.

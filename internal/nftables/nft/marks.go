@@ -24,6 +24,8 @@ const (
 	TagMasquerade Tag = MarkPrefix + 2<<24
 	// TagUntracked is for the flow cache, which clears it at egress.
 	TagUntracked Tag = MarkPrefix + 3<<24
+	// TagEgress is for the replies to connections from a VIP, between two chains of the guard.
+	TagEgress Tag = MarkPrefix + 4<<24
 )
 
 // SetTag tags a packet, and keeps the lower bytes of its priority.
@@ -42,6 +44,9 @@ func IsFromDirector() Expr { return hasTag(TagDirector) }
 
 // IsMasqueraded matches packets with TagMasquerade.
 func IsMasqueraded() Expr { return hasTag(TagMasquerade) }
+
+// IsEgressReply matches packets with TagEgress.
+func IsEgressReply() Expr { return hasTag(TagEgress) }
 
 // IsTagged matches packets with TagLocalClient or TagDirector, which differ in one bit.
 func IsTagged() Expr {

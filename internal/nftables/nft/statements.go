@@ -20,9 +20,12 @@ func Accept() Expr { return Expr{&expr.Verdict{Kind: expr.VerdictAccept}} }
 // Return continues in the chain that jumped to this one.
 func Return() Expr { return Expr{&expr.Verdict{Kind: expr.VerdictReturn}} }
 
-// OverRate is "limit rate over N/second burst N packets".
-func OverRate(perSecond uint32) Expr {
-	return Expr{&expr.Limit{Type: expr.LimitTypePkts, Over: true, Rate: uint64(perSecond), Unit: expr.LimitTimeSecond, Burst: perSecond}}
+// OverRate is OverBurst with a burst of one second.
+func OverRate(perSecond uint32) Expr { return OverBurst(perSecond, perSecond) }
+
+// OverBurst is "limit rate over N/second burst N packets".
+func OverBurst(perSecond, burst uint32) Expr {
+	return Expr{&expr.Limit{Type: expr.LimitTypePkts, Over: true, Rate: uint64(perSecond), Unit: expr.LimitTimeSecond, Burst: burst}}
 }
 
 // Drop is "counter drop".
@@ -48,6 +51,9 @@ func Retrack() Expr { return ctZone.Set(0) }
 
 // DupTo is "dup to neighbor device index", for the families ip and ip6.
 func DupTo(neighbor Value, index int) Expr { return All(SkipInCopies(), neighbor.then(dup(index)...)) }
+
+// DupByRoute is "dup to address", for the families ip and ip6.
+func DupByRoute(address Value) Expr { return address.then(&expr.Dup{RegAddr: firstRegister}) }
 
 // DupToDevice is "dup to index", for the family netdev.
 func DupToDevice(index int) Expr { return All(SkipInCopies(), dup(index)) }

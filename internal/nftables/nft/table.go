@@ -38,6 +38,12 @@ func (t *Table) Append(chain ChainSpec, rules ...Rule) {
 	t.Chains[i].Rules = append(t.Chains[i].Rules, rules...)
 }
 
+// Prepend is Append for the start of the chain.
+func (t *Table) Prepend(chain ChainSpec, rules ...Rule) {
+	i := slices.IndexFunc(t.Chains, func(c Chain) bool { return c.Chain.Name == chain.Name })
+	t.Chains[i].Rules = slices.Concat(rules, t.Chains[i].Rules)
+}
+
 // AddChain adds a chain with its rules.
 func (t *Table) AddChain(table *nftables.Table, chain ChainSpec, rules ...Rule) {
 	t.Chains = append(t.Chains, chain.In(table, rules...))

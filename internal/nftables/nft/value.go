@@ -124,6 +124,12 @@ func (v Value) AddTo(set string, timeout time.Duration) Expr {
 	return v.change(set, unix.NFT_DYNSET_OP_ADD, timeout)
 }
 
+// AddToMap is "add @name { value : data }", for a key of at most 32 bytes. An existing element is unchanged.
+func (v Value) AddToMap(name string, data Operand) Expr {
+	add := &expr.Dynset{SrcRegKey: firstRegister, SrcRegData: unix.NFT_REG_3, SetName: name, Operation: unix.NFT_DYNSET_OP_ADD}
+	return v.then(append(data.value().load(add.SrcRegData), add)...)
+}
+
 // UpdateIn is "update @set { value timeout T }", which also restarts the timeout of an existing element.
 func (v Value) UpdateIn(set string, timeout time.Duration) Expr {
 	return v.change(set, unix.NFT_DYNSET_OP_UPDATE, timeout)

@@ -1,0 +1,284 @@
+package lasthop
+
+import (
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/nftables"
+
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
+)
+
+// The rules in this file give the connections of selected pods a VIP as their source, before the network plugin
+// masquerades them. docs/dev/design-egress.md has the reasons.
+
+const (
+	// closedTimeout replaces conntrack's 120 s for the connections that would otherwise use up the ports.
+	closedTimeout = 2 * time.Second
+	// A VIP's connections keep the usual timeout up to one per second for each portsPerRate ports, and in a burst of
+	// one for each portsPerBurst. They then occupy less than half of the ports.
+	portsPerRate, portsPerBurst = 400, 8
+	// retryTimeout covers the SYN that follows a reset at once, but not a retransmission, which may need another port.
+	retryTimeout = 800 * time.Millisecond
+	// egressProbePayload identifies the datagrams of ProbeEgress.
+	egressProbePayload = 0x4c565365
+)
+
+var (
+	egressChain    = nft.ChainSpec{Name: "egress-source"} // Reached from masqueradeChain.
+	egressUDPChain = nft.ChainSpec{Name: "egress-udp"}    // Reached from trackChain.
+)
+
+// sourceChain translates to a VIP, and routeChain selects its network.
+func sourceChain(vip netip.Addr) nft.ChainSpec {
+	return nft.ChainSpec{Name: "from-" + strings.ReplaceAll(vip.String(), ":", "-")}
+}
+
+func routeChain(vip netip.Addr) nft.ChainSpec {
+	return nft.ChainSpec{Name: "route-" + sourceChain(vip).Name}
+}
+
+// sourceMap and routeMap map the addresses of pods to those chains.
+func sourceMap(f nft.Family) *nftables.Set {
+	return f.NewMap(podsTable(), "egress-pods", f.AddressType, nftables.TypeVerdict)
+}
+
+func routeMap(f nft.Family) *nftables.Set {
+	return f.NewMap(podsTable(), "egress-routed", f.AddressType, nftables.TypeVerdict)
+}
+
+func internalSet(f nft.Family) *nftables.Set { return familySet(f, "egress-internal", f.AddressType) }
+func knownSet(f nft.Family) *nftables.Set    { return familySet(f, "egress-known", f.AddressType) }
+
+// portSet holds the node's range of each VIP.
+func portSet(f nft.Family) *nftables.Set {
+	return nft.RangeSet("", familySet(f, "egress-ports", f.AddressPortType()))
+}
+
+// gateSet holds its family until netstate.Egress.GateUntil.
+func gateSet(f nft.Family) *nftables.Set {
+	s := familySet(f, "egress-gate", nftables.TypeNFProto)
+	s.HasTimeout = true
+	return s
+}
+
+// retryMap maps the synKey of each recent SYN to its source port.
+func retryMap(f nft.Family) *nftables.Set {
+	key := nftables.MustConcatSetType(f.AddressType, nftables.TypeMark)
+	return filledByRules(f.NewMap(podsTable(), "egress-syns", key, nftables.TypeInetService), retryTimeout)
+}
+
+// synKey is the destination and the sequence number, which neither SNAT nor a retransmission changes.
+func synKey(f nft.Family) nft.Value { return nft.Key(f.Daddr(), nft.TransportHeader.Uint32(4)) }
+
+// probeSet holds the destinations of the probes that have recently returned.
+func probeSet(f nft.Family) *nftables.Set {
+	return filledByRules(familySet(f, "egress-probes", f.AddressPortType()), 2*egressProbeTimeout)
+}
+
+func filledByRules(s *nftables.Set, timeout time.Duration) *nftables.Set {
+	s.Dynamic = true
+	s.HasTimeout = true
+	s.Timeout = timeout
+	s.Size = 1 << 15
+	return s
+}
+
+func egressSets() (sets []nft.Set) {
+	for _, f := range nft.Families {
+		for _, s := range []*nftables.Set{
+			sourceMap(f), routeMap(f), internalSet(f), knownSet(f), portSet(f), gateSet(f), retryMap(f), probeSet(f),
+		} {
+			sets = append(sets, nft.Set{Set: s})
+		}
+	}
+	return sets
+}
+
+func shortTimeout() *nftables.NamedObj {
+	return nft.ClosedTimeout(podsTable(), "egress-short", closedTimeout)
+}
+
+func opensConnection() nft.Expr { return nft.TCPFlagsAre(nft.TCPSYN|nft.TCPACK, nft.TCPSYN) }
+
+func isOwnPort(f nft.Family, address, port nft.Operand) nft.Expr {
+	return nft.All(nft.SkipInCopies(), nft.Key(address, port).In(portSet(f).Name))
+}
+
+func needsRoutes(e netstate.Egress) bool {
+	for _, source := range e.Sources {
+		if source.Mark != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// sameEgressLayout reports whether addEgress gives the same result for both.
+func sameEgressLayout(a, b netstate.Egress) bool {
+	sameUse := (len(a.Sources) > 0) == (len(b.Sources) > 0)
+	return sameUse && needsRoutes(a) == needsRoutes(b) && slices.Equal(a.PodNetworks, b.PodNetworks)
+}
+
+// addEgress extends the result of layout. It adds no base chain, each of which would cost every packet some time.
+func addEgress(t *nft.Table, e netstate.Egress) {
+	if len(e.Sources) == 0 {
+		return
+	}
+	t.Sets = append(t.Sets, egressSets()...)
+	t.AddChain(podsTable(), egressUDPChain)
+	t.Append(trackChain, nft.NewRule("UDP with egress", nft.IsUDP(), egressUDPChain.Goto()))
+	for _, f := range nft.Families {
+		t.AddChain(podsTable(), egressChain.For(f), selectionRules(f, e.PodNetworks)...)
+		t.Append(masqueradeChain, f.Rule("egress", nft.IsTCPOrUDP(), egressChain.For(f).Goto()))
+		t.Prepend(answersChain, f.Rule("remember the port of a SYN",
+			opensConnection(), isOwnPort(f, f.Saddr(), nft.SPort), synKey(f).AddToMap(retryMap(f).Name, nft.SPort), nft.Accept()))
+		if needsRoutes(e) {
+			t.Prepend(afterDNATChain, f.Rule("egress by another network", nft.Not(nft.IsReply()), f.Saddr().VerdictMap(routeMap(f).Name)))
+		}
+
+		toOwnPort := nft.All(f.ToVIP(), isOwnPort(f, f.Daddr(), nft.DPort))
+		isProbe := nft.TransportHeader.Uint32(8).Is(egressProbePayload)
+		record := nft.Key(f.Daddr(), nft.DPort).UpdateIn(probeSet(f).Name, nft.DefaultTimeout)
+		t.Append(egressUDPChain,
+			f.Rule("probe of this node", isProbe, toOwnPort, record),
+			// Calico and Cilium untrack the port of their tunnel, whatever the address.
+			f.Rule("replies to the port of a tunnel", nft.IsUntracked(), toOwnPort, nft.Retrack()))
+
+		// Without a connection, a packet could match another program's DNAT rule, or be routed back to a director.
+		stray := f.Rule("no connection of a local pod", nft.IsTCPOrUDP(), toOwnPort, nft.Drop())
+		t.Prepend(deliverChain, stray)
+		t.Prepend(untranslatedChain, stray, f.Rule("error for no connection of a local pod",
+			f.IsICMP(), nft.CTState.Is(nft.StateInvalid), isOwnPort(f, f.Daddr(), f.QuotedSPort()), nft.Drop()))
+	}
+}
+
+// selectionRules pass the first packet of a selected pod to its sourceChain. The remaining rules are the gate.
+func selectionRules(f nft.Family, podNetworks netstate.AddrRanges) []nft.Rule {
+	rules := []nft.Rule{
+		nft.NewRule("to a VIP that the guard is hiding", nft.IsFromLocalClient(), nft.Return()),
+		skipInternal(f),
+		f.Rule("selected pods", f.Saddr().VerdictMap(sourceMap(f).Name)),
+		nft.NewRule("the gate is open", nft.NFProto.NotIn(gateSet(f).Name), nft.Return()),
+		f.Rule("other pods", f.Saddr().In(knownSet(f).Name), nft.Return()),
+		nft.NewRule("the node", nft.SourceIsLocal(), nft.Return()),
+	}
+	return slices.Concat(rules,
+		forRanges(f, "to pods", f.Daddr(), podNetworks, nft.Return()),
+		forRanges(f, "a new pod may be selected", f.Saddr(), podNetworks, nft.Drop()))
+}
+
+func skipInternal(f nft.Family) nft.Rule {
+	return f.Rule("to the cluster", f.Daddr().In(internalSet(f).Name), nft.Return())
+}
+
+func forRanges(f nft.Family, comment string, address nft.AddressField, ranges netstate.AddrRanges, verdict nft.Expr) (rules []nft.Rule) {
+	for _, r := range ranges {
+		if f.Contains(r.First) {
+			rules = append(rules, f.Rule(comment, address.Between(r.First, r.Last), verdict))
+		}
+	}
+	return rules
+}
+
+// describeSource returns the chains of a VIP.
+func describeSource(vip netip.Addr, source netstate.EgressSource, hasTimeouts bool) (t nft.Table) {
+	f := nft.FamilyOf(vip)
+	except := forRanges(f, "other destinations", f.Daddr(), source.Except, nft.Return())
+	t.AddChain(podsTable(), routeChain(vip))
+	if source.Mark != 0 {
+		t.Append(routeChain(vip), except...)
+		t.Append(routeChain(vip), skipInternal(f), nft.NewRule("the VIP's network", nft.IsTCPOrUDP(), setPacketMark(source.Mark)))
+	}
+	chain := sourceChain(vip)
+	t.AddChain(podsTable(), chain, except...)
+	for _, served := range source.Served {
+		fromTarget := nft.All(nft.IsUDP(), nft.SPort.Between(served.Pod.First, served.Pod.Last))
+		t.Append(chain, f.Rule("from a served port", fromTarget, nft.SNAT(vip, served.VIP)))
+	}
+	ports := uint32(source.Ports.Len())
+	if ports == 0 {
+		t.Append(chain, nft.NewRule("the node has no ports", nft.Drop()))
+		return t
+	}
+	if hasTimeouts {
+		frequent := nft.OverBurst(max(ports/portsPerRate, 1), ports/portsPerBurst)
+		t.Append(chain, nft.NewRule("frequent connections", nft.IsTCP(), frequent, nft.SetTimeout(shortTimeout())))
+	}
+	// A server in TIME_WAIT may answer a SYN with an ACK. The pod's reset frees that port, and no other.
+	samePort := nft.SNATToPort(vip, synKey(f).Map(retryMap(f).Name))
+	t.Append(chain,
+		f.Rule("repeated SYN", opensConnection(), nft.SkipInCopies(), samePort),
+		f.Rule("the node's ports", nft.SkipInCopies(), nft.RandomSNAT(vip, source.Ports)))
+	return t
+}
+
+func addEgressElements(e netstate.Egress, add func(*nftables.Set, nftables.SetElement)) {
+	for vip, source := range e.Sources {
+		add(vipSet(nft.FamilyOf(vip)), nftables.SetElement{Key: vip.AsSlice()})
+		if source.Ports.Len() > 0 {
+			add(portSet(nft.FamilyOf(vip)), nft.PortsElement(vip, source.Ports))
+		}
+	}
+	for pod, vip := range e.Pods {
+		add(sourceMap(nft.FamilyOf(pod)), nftables.SetElement{Key: pod.AsSlice(), VerdictData: sourceChain(vip).GotoVerdict()})
+		add(routeMap(nft.FamilyOf(pod)), nftables.SetElement{Key: pod.AsSlice(), VerdictData: routeChain(vip).JumpVerdict()})
+	}
+	for _, addr := range e.Internal {
+		add(internalSet(nft.FamilyOf(addr)), nftables.SetElement{Key: addr.AsSlice()})
+	}
+	for _, addr := range e.Known {
+		add(knownSet(nft.FamilyOf(addr)), nftables.SetElement{Key: addr.AsSlice()})
+	}
+}
+
+// writeEgress queues the gate and the chains that differ. Rewriting a chain would refill its burst.
+func (w *writer) writeEgress(have, want netstate.Egress) error {
+	if len(want.Sources) == 0 {
+		return nil
+	}
+	if len(have.Sources) == 0 && w.hasTimeouts {
+		w.conn.AddObj(shortTimeout())
+	}
+	var t nft.Table
+	for vip, source := range want.Sources {
+		if before, found := have.Sources[vip]; !found || !reflect.DeepEqual(before, source) {
+			t.Chains = append(t.Chains, describeSource(vip, source, w.hasTimeouts).Chains...)
+		}
+	}
+	for _, f := range nft.Families {
+		gate := nft.Set{Set: gateSet(f), Exclusive: true}
+		// The kernel takes a timeout below one tick for none.
+		if left := time.Until(want.GateUntil); left > 10*time.Millisecond {
+			gate.Elements = []nftables.SetElement{{Key: []byte{byte(f.TableFamily)}, Timeout: left}}
+		}
+		t.Sets = append(t.Sets, gate)
+	}
+	return t.Queue(w.conn)
+}
+
+// deleteEgress queues the deletion of all that is no longer referenced.
+func (w *writer) deleteEgress(have, want netstate.Egress) {
+	for vip := range have.Sources {
+		if _, stays := want.Sources[vip]; !stays {
+			w.deleteChain(sourceChain(vip).In(podsTable()).Chain)
+			w.deleteChain(routeChain(vip).In(podsTable()).Chain)
+		}
+	}
+	if len(have.Sources) == 0 || len(want.Sources) > 0 {
+		return
+	}
+	for _, chain := range []nft.ChainSpec{egressChain.For(nft.IPv4), egressChain.For(nft.IPv6), egressUDPChain} {
+		w.deleteChain(chain.In(podsTable()).Chain)
+	}
+	for _, s := range egressSets() {
+		w.conn.DelSet(s.Set)
+	}
+	if w.hasTimeouts {
+		w.conn.DeleteObject(shortTimeout())
+	}
+}
