@@ -23,6 +23,7 @@ import (
 // nodeKernel is a kernel that the test never calls.
 type nodeKernel struct{ director.NodeKernel }
 
+func (nodeKernel) Egress(context.Context) ([]netstate.EgressReturn, error)    { return nil, nil }
 func (nodeKernel) SetTranslation(context.Context, netstate.Translation) error { return nil }
 
 func TestHealthEndpoints(t *testing.T) {

@@ -83,6 +83,7 @@ func slimNode(node *corev1.Node, own string) *corev1.Node {
 
 func slimVirtualServer(vs *v1alpha1.VirtualServer) *v1alpha1.VirtualServer {
 	slim := &v1alpha1.VirtualServer{ObjectMeta: identity(vs.ObjectMeta), Spec: vs.Spec}
+	slim.Status.Egress = vs.Status.Egress
 	if service := vs.Labels[v1alpha1.LabelService]; service != "" {
 		slim.Labels = map[string]string{v1alpha1.LabelService: service}
 	}
@@ -136,7 +137,7 @@ func slimSlice(slice *discoveryv1.EndpointSlice, node string) *discoveryv1.Endpo
 	return slim
 }
 
-// admissionInputs returns the parts of a VirtualServer that can change whether it is accepted.
+// admissionInputs returns the parts of a VirtualServer that can change whether it is accepted, and its source ports.
 func admissionInputs(vs *v1alpha1.VirtualServer) any {
-	return []any{vs.UID, vs.Generation, &vs.Spec, vs.Labels[v1alpha1.LabelService], vs.Annotations, vs.Status.Conditions}
+	return []any{vs.UID, vs.Generation, &vs.Spec, vs.Labels[v1alpha1.LabelService], vs.Annotations, vs.Status.Conditions, vs.Status.Egress}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -51,13 +52,14 @@ type Replies interface {
 }
 
 // Forwarder programs the last hop: the node forwards traffic from directors to the pods that
-// directors cannot reach directly. All exported fields except Ejected and OnApplied are required.
+// directors cannot reach directly. All exported fields except Egress, Ejected and OnApplied are required.
 type Forwarder struct {
 	LastHop     LastHop
 	Tunnels     Tunnels
 	Replies     Replies
 	Connections Connections
 	Health      Health
+	Egress      Egress
 	// TracksReplies reports whether conntrack sees the replies of a pod on the directors' network.
 	TracksReplies func(pod netip.Addr) bool
 	// Live reads Cilium's configuration from the API server.
@@ -74,6 +76,11 @@ type Forwarder struct {
 	vacancies vacancyTracker
 	checks    podChecks
 	senders   tunnelSenders
+	monitors  monitors
+}
+
+// monitors detect that the replies of pods are lost.
+type monitors struct {
 	cilium    ciliumMonitor
 	conntrack conntrackMonitor
 }
@@ -93,31 +100,37 @@ func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, s
 	if f.checks.update(f.Health, next.Probes, f.last.programmed) {
 		next = f.plan(in) // A rescheduled probe has just inherited the status of its predecessor.
 	}
+	readOnce := sync.OnceValues(func() (*inputs, error) { return readLive(ctx) })
 	planLive := func() (nodeplan.Plan, error) {
-		live, err := readLive(ctx)
+		live, err := readOnce()
 		if err != nil {
 			return nodeplan.Plan{}, fmt.Errorf("confirming the removal of forwarding rules: %w", err)
 		}
 		return f.plan(live), nil
 	}
+	forEgress := in
 	if !f.last.programmed && len(next.Services) == 0 {
 		// A previous process may have left rules, and a first list can be wrongly empty.
 		var err error
 		if next, err = planLive(); err != nil {
 			return 0, err
 		}
+		forEgress, _ = readOnce()
 	}
+	egressWait, egressErr := f.Egress.updateGrants(ctx, forEgress, readOnce, f.Now())
 	guardWait, guardErr := f.removals.delay(ctx, in, f.last.applied, &next, planLive, f.Now())
 	hop, tunneled, lingerWait := f.linger.update(f.last.applied, next, f.Now())
 	hop.Vacated = f.vacancies.update(in, next, f.Now())
 	tunnelErr := f.prepareRoutes(ctx, in, &hop, tunneled)
 	f.markOwnReplies(hop, next.ReachedAt)
+	reports := f.planEgress(ctx, forEgress, hop, next)
 	if err := f.LastHop.Set(ctx, hop); err != nil {
 		return 0, errors.Join(err, tunnelErr)
 	}
 	if tunnelErr != nil {
 		dropWithoutTunnel(&next, hop, in.servers)
 	}
+	f.Egress.applied = reports
 	f.last.applied = next
 	f.last.capabilities = in.capabilities
 	f.last.programmed = true
@@ -125,17 +138,17 @@ func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, s
 		f.OnApplied(next)
 	}
 
-	wait := soonest(guardWait, lingerWait, next.Next)
+	wait := soonest(guardWait, egressWait, lingerWait, next.Next)
 	if len(f.checks.presumedUp) > 0 && f.Now().Before(startupEnd) {
 		wait = soonest(wait, startupPollInterval)
 	}
 	if len(next.Services) > 0 {
-		f.cilium.poll(ctx, f.Live, f.Now())
-		f.conntrack.poll(ctx, f.Connections, f.Now())
+		f.monitors.cilium.poll(ctx, f.Live, f.Now())
+		f.monitors.conntrack.poll(ctx, f.Connections, f.Now())
 	} else {
-		f.conntrack = conntrackMonitor{}
+		f.monitors.conntrack = conntrackMonitor{}
 	}
-	return wait, errors.Join(guardErr, tunnelErr)
+	return wait, errors.Join(guardErr, egressErr, tunnelErr)
 }
 
 func (f *Forwarder) plan(in *inputs) nodeplan.Plan {
@@ -163,7 +176,7 @@ func (f *Forwarder) prepareRoutes(ctx context.Context, in *inputs, hop *netstate
 	}
 	hop.Tunneled, tunnelErr = f.Tunnels.Prepare(ctx, tunneled, senders)
 	var networks []netip.Prefix
-	if len(hop.Delivered) > 0 {
+	if len(hop.Delivered)+len(f.Egress.grants) > 0 {
 		networks = in.directorNetworks()
 		hop.Bridged = in.podAddressesIn(networks)
 	}
@@ -178,11 +191,19 @@ func (f *Forwarder) prepareRoutes(ctx context.Context, in *inputs, hop *netstate
 // markOwnReplies sets the OwnReplyMark of hop's services. One whose removal is delayed keeps its mark.
 func (f *Forwarder) markOwnReplies(hop netstate.LastHop, reachedAt map[netip.Addr]netip.Addr) {
 	for service, backends := range hop.Services {
-		if index := slices.Index(hop.Returning, f.Replies.LinkOf(reachedAt[service.Key.Addr])); index >= 0 {
-			backends.OwnReplyMark = netstate.ReplyMark | uint32(index)
+		if mark := f.markFor(hop, reachedAt[service.Key.Addr]); mark != 0 {
+			backends.OwnReplyMark = mark
 			hop.Services[service] = backends
 		}
 	}
+}
+
+// markFor returns the mark that routes packets through the interface with an address of the node, or 0.
+func (f *Forwarder) markFor(hop netstate.LastHop, own netip.Addr) uint32 {
+	if index := slices.Index(hop.Returning, f.Replies.LinkOf(own)); index >= 0 {
+		return netstate.ReplyMark | uint32(index)
+	}
+	return 0
 }
 
 // dropWithoutTunnel removes the VirtualServers whose tunnel could not be opened from next.
@@ -203,8 +224,9 @@ func dropWithoutTunnel(next *nodeplan.Plan, hop netstate.LastHop, servers []v1al
 func (f *Forwarder) outcome() conditions.NodeOutcome {
 	outcome := conditions.NodeOutcome{
 		Capabilities: f.last.capabilities,
-		Tracking:     f.conntrack.status(f.Now()),
+		Tracking:     f.monitors.conntrack.status(f.Now()),
 		Unnumbered:   f.Replies.Unnumbered(),
+		Egress:       f.Egress.reports(),
 	}
 	for name := range f.last.applied.VirtualServers {
 		outcome.ForwardedVirtualServers = append(outcome.ForwardedVirtualServers, name.String())
@@ -218,11 +240,11 @@ func (f *Forwarder) outcome() conditions.NodeOutcome {
 	slices.Sort(outcome.ForwardedVirtualServers)
 	slices.Sort(outcome.ForwardedPods)
 	outcome.ForwardedVirtualServers = slices.Compact(outcome.ForwardedVirtualServers)
-	if f.cilium.problem != "" && len(outcome.ForwardedVirtualServers) > 0 {
+	if f.monitors.cilium.problem != "" && len(outcome.ForwardedVirtualServers) > 0 {
 		// Directors must not send to pods whose replies would be lost. The node's own replies are not affected.
 		outcome.ForwardedVirtualServers = selectingNode(f.last.applied)
 		outcome.ForwardedPods = slices.DeleteFunc(outcome.ForwardedPods, func(uid string) bool { return !plan.IsNodeServer(uid) })
-		outcome.ForwardingProblem = f.cilium.problem
+		outcome.ForwardingProblem = f.monitors.cilium.problem
 	}
 	return outcome
 }

@@ -36,6 +36,8 @@ type inputs struct {
 	index    podIndex
 	// endpoints are the node's pods, and remote the ready pods of other nodes, by Service.
 	endpoints, remote map[types.NamespacedName][]plan.Endpoint
+	// apiServers is the result of readAPIServers.
+	apiServers []netip.Addr
 	// snapshots is the result of buildSnapshots.
 	snapshots []plan.Snapshot
 }
@@ -55,7 +57,7 @@ func (in *inputs) read(ctx context.Context, reader client.Reader) error {
 		return err
 	}
 	in.snapshots = in.buildSnapshots()
-	return nil
+	return in.readAPIServers(ctx, reader)
 }
 
 func list(ctx context.Context, reader client.Reader, into client.ObjectList, options ...client.ListOption) error {
@@ -168,7 +170,8 @@ func (in *inputs) relevantServers() (relevant []*v1alpha1.VirtualServer) {
 		if !selectsNodes && !besidePods {
 			continue
 		}
-		if selectsNodes || !pools.Has(vs.Spec.DirectorPoolName) || len(in.index.candidates(in.servers[i:i+1], in.endpoints)) > 0 {
+		always := selectsNodes || vs.Spec.Egress != nil
+		if always || !pools.Has(vs.Spec.DirectorPoolName) || len(in.index.candidates(in.servers[i:i+1], in.endpoints)) > 0 {
 			relevant = append(relevant, vs)
 			pools.Insert(vs.Spec.DirectorPoolName)
 		}

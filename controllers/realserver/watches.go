@@ -74,7 +74,7 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 	// Most clusters have many EndpointSlices and no VirtualServer that uses one. A cluster that
 	// assigns no addresses to Services may lack the AddressClaim CRD.
 	c.watches = deferredWatches{
-		{func(vs v1alpha1.VirtualServer) bool { return vs.Spec.ServiceName != "" }, func() error {
+		{func(vs v1alpha1.VirtualServer) bool { return vs.Spec.ServiceName != "" || hasEgress(vs) }, func() error {
 			return running.Watch(source.Kind[client.Object](mgr.GetCache(), &discoveryv1.EndpointSlice{}, all,
 				changed(func(slice *discoveryv1.EndpointSlice) any { return versionless(slice.DeepCopy()) })))
 		}},

@@ -193,6 +193,8 @@ func (o options) whyIgnored(name, value string, enabled []string) string {
 		return ""
 	case name == kubeVIPIgnore: // This controller handles the Service, so the annotation only excludes kube-vip.
 		return ""
+	case strings.HasPrefix(name, "kube-vip.io/egress"):
+		return "has no effect: kubectl lvs import converts it to " + v1alpha1.AnnotationEgress
 	case name == ciliumSourcePolicy && (strings.EqualFold(value, "allow") || strings.EqualFold(value, "deny")):
 		return ""
 	}

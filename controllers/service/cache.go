@@ -143,5 +143,6 @@ func trimSlice(slice *discoveryv1.EndpointSlice) {
 func trimAgent(node *v1alpha1.RealServerNode) {
 	node.ObjectMeta = identity(&node.ObjectMeta)
 	node.Status.Pods = nil
+	node.Status.Egress = nil
 	node.Status.HandedOnPods = nil
 }

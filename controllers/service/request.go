@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/service/annotation"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
@@ -59,6 +60,13 @@ func requestOf(service *corev1.Service, enabled []string) (*ipam.Service, []ipam
 	if len(request.Share) > maxShareKey {
 		problems = append(problems, ipam.Problem{Reason: reasonTooLong, Message: fmt.Sprintf("the sharing key is longer than %d characters", maxShareKey)})
 		request.Share = ""
+	}
+	egress, err := annotation.Egress(service, nil)
+	if err != nil {
+		problems = append(problems, warningf("%v", err))
+	}
+	if egress != nil || err != nil {
+		request.ShareWith = []string{} // Firewalls trust the address, so no other namespace may join.
 	}
 	return request, append(problems, o.warnings(service, enabled)...)
 }

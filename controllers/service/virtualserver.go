@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/service/annotation"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
@@ -69,6 +70,7 @@ func (view *serviceView) desiredServer(addr netip.Addr, pool string, ports []ipa
 	if view.spreadingPools[pool] {
 		spread(vs)
 	}
+	vs.Spec.Egress, _ = annotation.Egress(service, cmp.Or(view.servers[addr], vs).Spec.Egress) // requestOf reports a mistake.
 	view.keepRanges(&vs.Spec, existing)
 	return vs
 }
@@ -93,6 +95,7 @@ func update(vs, desired *v1alpha1.VirtualServer) (differs bool) {
 	vs.Spec.SourceRanges = desired.Spec.SourceRanges
 	vs.Spec.ForwardingMethod = desired.Spec.ForwardingMethod
 	vs.Spec.InternalClients = desired.Spec.InternalClients
+	vs.Spec.Egress = desired.Spec.Egress
 	updateScheduler(vs, desired)
 	return !equality.Semantic.DeepEqual(before, vs)
 }

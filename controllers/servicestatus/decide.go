@@ -34,6 +34,7 @@ func decide(o observation, warned string, now time.Time) decision {
 	desired := readyCondition(o)
 	if desired == nil {
 		d.write = meta.RemoveStatusCondition(&d.conditions, v1alpha1.ConditionServiceReady)
+		d.write = setEgressReady(&d.conditions, o, now) || d.write
 		return d
 	}
 	address := addressCondition(o.service)
@@ -46,6 +47,7 @@ func decide(o observation, warned string, now time.Time) decision {
 		}
 	}
 	d.write = meta.SetStatusCondition(&d.conditions, *desired)
+	d.write = setEgressReady(&d.conditions, o, now) || d.write
 	if desired.Status == metav1.ConditionTrue {
 		if warned != "" {
 			d.eventType = corev1.EventTypeNormal

@@ -19,6 +19,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/egress"
 )
 
 // addTo adds to a snapshot the workloads that its VirtualServers depend on. If some of the required
@@ -110,27 +111,26 @@ func (c *collector) collect(ctx context.Context, s *plan.Snapshot) error {
 }
 
 func (c *collector) addSelected(ctx context.Context, vs *v1alpha1.VirtualServer) error {
-	if vs.Spec.PodSelector == nil {
-		return nil
-	}
-	var list corev1.PodList
-	if err := c.reader.List(ctx, &list, client.InNamespace(vs.Namespace), client.MatchingLabelsSelector{Selector: selectorOf(vs)}); err != nil {
-		return fmt.Errorf("listing the pods that VirtualServer %s/%s selects: %w", vs.Namespace, vs.Name, err)
-	}
-	for i := range list.Items {
-		c.pods[list.Items[i].UID] = PlanPod(&list.Items[i])
+	for _, selector := range selectorsOf(vs) {
+		var list corev1.PodList
+		if err := c.reader.List(ctx, &list, client.InNamespace(vs.Namespace), client.MatchingLabelsSelector{Selector: selector}); err != nil {
+			return fmt.Errorf("listing the pods that VirtualServer %s/%s selects: %w", vs.Namespace, vs.Name, err)
+		}
+		for i := range list.Items {
+			c.pods[list.Items[i].UID] = PlanPod(&list.Items[i])
+		}
 	}
 	return nil
 }
 
-// selectorOf returns the podSelector of a VirtualServer. An absent selector matches nothing, and so
-// does an invalid one, which admission rejects.
-func selectorOf(vs *v1alpha1.VirtualServer) labels.Selector {
-	selector, err := metav1.LabelSelectorAsSelector(vs.Spec.PodSelector)
-	if err != nil {
-		return labels.Nothing()
+// selectorsOf returns the pod selectors of a VirtualServer's real servers and of its egress. It omits an invalid one.
+func selectorsOf(vs *v1alpha1.VirtualServer) (all []labels.Selector) {
+	for _, spec := range slices.Compact([]*metav1.LabelSelector{vs.Spec.PodSelector, egress.Selector(&vs.Spec)}) {
+		if selector, err := metav1.LabelSelectorAsSelector(spec); spec != nil && err == nil {
+			all = append(all, selector)
+		}
 	}
-	return selector
+	return all
 }
 
 // addService adds the endpoints of a Service and the pods that they refer to.

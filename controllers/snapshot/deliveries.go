@@ -16,6 +16,7 @@ import (
 // addAgentsTo sets s.Nodes. The snapshot must have its workloads.
 func (n *NodeStore) addAgentsTo(s *plan.Snapshot) {
 	names := sets.KeySet(s.NodeObjects.Servers)
+	names.Insert(nodesWithRanges(s.VirtualServers)...)
 	for i := range s.Pods {
 		names.Insert(s.Pods[i].Node)
 	}
@@ -27,7 +28,7 @@ func (n *NodeStore) addAgentsTo(s *plan.Snapshot) {
 			s.Nodes[name] = plan.Node{
 				Addresses: agent.host.addrs, Internal: n.nodes[name].internal, Forwards: agent.forwarded, Pods: agent.pods,
 				Problem: agent.problem, ServiceDNAT: agent.serviceDNAT, PortRanges: agent.portRanges, DeliveryProbe: agent.deliveryProbe,
-				ReadySince: n.nodes[name].readySince,
+				ReadySince: n.nodes[name].readySince, Egress: agent.egress,
 			}
 		}
 	}

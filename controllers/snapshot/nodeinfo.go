@@ -94,6 +94,7 @@ type agentInfo struct {
 	serviceDNAT   bool
 	portRanges    bool
 	deliveryProbe bool
+	egress        map[types.NamespacedName]v1alpha1.NodeEgress
 }
 
 func parseAgent(node *v1alpha1.RealServerNode) agentInfo {
@@ -106,6 +107,7 @@ func parseAgent(node *v1alpha1.RealServerNode) agentInfo {
 		serviceDNAT:   slices.Contains(status.Capabilities, v1alpha1.CapabilityServiceDNAT),
 		portRanges:    slices.Contains(status.Capabilities, v1alpha1.CapabilityPortRanges),
 		deliveryProbe: slices.Contains(status.Capabilities, v1alpha1.CapabilityDeliveryProbe),
+		egress:        parseEgress(status.Egress),
 	}
 	info.host.networks = append(info.host.networks, parseHostAddresses(status.UnnumberedNetworks).networks...)
 	for _, text := range status.VirtualServers {

@@ -221,6 +221,7 @@ func (n *NodeStore) updateAgent(node *v1alpha1.RealServerNode, exists bool) node
 	}
 	setOrDelete(n.agents, node.Name, info, exists)
 	change := nodeChange{forwarded: symmetricDifference(old.forwarded, info.forwarded), pods: symmetricDifference(old.pods, info.pods)}
+	change.forwarded = slices.Concat(change.forwarded, changedEgress(old, info), changedEgress(info, old))
 	sameCapabilities := old.serviceDNAT == info.serviceDNAT && old.portRanges == info.portRanges && old.deliveryProbe == info.deliveryProbe
 	if !slices.Equal(old.host.addrs, info.host.addrs) || old.problem != info.problem || !sameCapabilities {
 		n.reindexDeliveries(node.Name, old.host.addrs, info.host.addrs)

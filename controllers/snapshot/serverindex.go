@@ -3,6 +3,7 @@ package snapshot
 import (
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 	"sync"
 
@@ -27,7 +28,7 @@ type ServerIndex struct {
 	byRealServer index[netip.Addr]
 	byService    index[types.NamespacedName]
 	byNamespace  index[string]
-	// withSelector has the VirtualServers with a podSelector, by namespace.
+	// withSelector has the VirtualServers with a podSelector or egress, by namespace.
 	withSelector index[string]
 	// withNodes has those with a nodeSelector.
 	withNodes index[struct{}]
@@ -128,7 +129,7 @@ func (x *ServerIndex) AffectedVIPs(pool string, addrs []netip.Addr) []netstate.K
 func (x *ServerIndex) component(pool string, key netstate.Key) []v1alpha1.VirtualServer {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return plan.Component(key, func(addr netip.Addr) []v1alpha1.VirtualServer {
+	return admission.Component(key, func(addr netip.Addr) []v1alpha1.VirtualServer {
 		entries := x.byVIP[Key{pool, netstate.Key{Addr: addr}}]
 		servers := make([]v1alpha1.VirtualServer, len(entries))
 		for i, e := range entries {
@@ -147,6 +148,9 @@ func (x *ServerIndex) update(keys Keys, vs *v1alpha1.VirtualServer, exists bool)
 	if exists && old != nil && samePlanInput(old.vs, vs) {
 		if admission.AcceptanceOf(old.vs) != admission.AcceptanceOf(vs) {
 			x.addConnected(keys, x.contested(vs))
+		}
+		if !reflect.DeepEqual(old.vs.Status.Egress, vs.Status.Egress) {
+			x.addConnected(keys, keysOf(vs))
 		}
 		old.vs = vs
 		return
@@ -197,7 +201,7 @@ func (x *ServerIndex) reindex(e *entry, exists bool) {
 	if vs.Spec.NodeSelector != nil {
 		x.withNodes.update(struct{}{}, e, exists)
 	}
-	if vs.Spec.PodSelector != nil {
+	if vs.Spec.PodSelector != nil || vs.Spec.Egress != nil {
 		x.withSelector.update(vs.Namespace, e, exists)
 	}
 }
@@ -257,7 +261,7 @@ func (x *ServerIndex) addForSelectedPod(keys Keys, pod *corev1.Pod) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, e := range x.withSelector[pod.Namespace] {
-		if selectorOf(e.vs).Matches(labels.Set(pod.Labels)) {
+		if slices.ContainsFunc(selectorsOf(e.vs), func(s labels.Selector) bool { return s.Matches(labels.Set(pod.Labels)) }) {
 			keys.add(keysOf(e.vs)...)
 		}
 	}

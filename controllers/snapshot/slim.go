@@ -132,6 +132,7 @@ func slimRealServerNode(node *v1alpha1.RealServerNode) *v1alpha1.RealServerNode 
 	slim.Status.VirtualServers = node.Status.VirtualServers
 	slim.Status.HandedOnPods = node.Status.HandedOnPods
 	slim.Status.HandOnProblem = node.Status.HandOnProblem
+	slim.Status.Egress = node.Status.Egress
 	slim.Status.Capabilities = node.Status.Capabilities
 	for _, pod := range node.Status.Pods {
 		slim.Status.Pods = append(slim.Status.Pods, v1alpha1.PreparedPod{

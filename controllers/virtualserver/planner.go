@@ -27,6 +27,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/egress"
 )
 
 // Programmer is the part of the director that applies plans.
@@ -281,6 +282,7 @@ func (p *Planner) plan(ctx context.Context, site Site, key netstate.Key) (progre
 	result := storedPlan{versions: versionsOf(s.VirtualServers)}
 	s.LocalNode.Reach = p.recordRoutes(site.Reach, &result.routed)
 	result.desired, result.rejections = plan.For(s)
+	result.egress = egress.AddReturns(&s, &result.desired)
 	result.routed = slices.Clone(result.routed) // Drop the spare capacity, since the slice is retained.
 	for _, rejection := range result.rejections {
 		log.FromContext(ctx).V(1).Info("VirtualServer rejected", "virtualServer", rejection.VirtualServer, "reason", rejection.Reason)

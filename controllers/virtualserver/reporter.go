@@ -132,6 +132,9 @@ func (r *Reporter) Reconcile(ctx context.Context, request reconcile.Request) (re
 		r.Shared.plans.notify(r.Shared.cluster.Servers.Names(nil))
 		return reconcile.Result{}, nil
 	}
+	if err := r.writeRanges(ctx, request.NamespacedName); err != nil {
+		return reconcile.Result{}, err
+	}
 	due, later, err := r.decide(ctx, request.NamespacedName)
 	if due == nil {
 		return later, err
@@ -245,6 +248,7 @@ func (r *Reporter) outcome(vs *v1alpha1.VirtualServer) (conditions.Outcome, bool
 		}
 		address := r.Director.Address(key.Addr)
 		address.Desired = stored.desired
+		address.Egress = stored.egress[client.ObjectKeyFromObject(vs)]
 		outcome.Addresses[key.Addr] = address
 	}
 	return outcome, true

@@ -13,6 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/egress"
 )
 
 // Site describes the node that a plan is for.
@@ -66,6 +67,7 @@ type planStore struct {
 type storedPlan struct {
 	desired    plan.Desired
 	rejections []plan.Rejection
+	egress     map[types.NamespacedName]egress.Report
 	versions   []version
 	// routed are the addresses whose routes the plan used.
 	routed []netip.Addr

@@ -85,6 +85,8 @@ type Key struct {
 	Delivered []Delivered  `json:"delivered,omitempty"`
 	Nodes     []Node       `json:"nodes,omitempty"`
 	Gateway   netip.Prefix `json:"gateway,omitzero"`
+
+	Egress []netstate.EgressReturn `json:"egress,omitempty"`
 }
 
 // Delivered is a pod that is reached through its node. By is that node's delivery address.
@@ -279,6 +281,11 @@ func (k Key) validate() error {
 	for _, owner := range k.Owners {
 		if owner.Service.Key != k.Key {
 			return fmt.Errorf("VirtualServer %s/%s owns a service of another key", owner.Namespace, owner.Name)
+		}
+	}
+	for _, r := range k.Egress {
+		if r.VIP != k.Key.Addr || r.Ports.Len() == 0 || r.Delivery.BitLen() != r.VIP.BitLen() {
+			return fmt.Errorf("the egress ports %d-%d are invalid", r.Ports.First, r.Ports.Last)
 		}
 	}
 	return k.validatePolicies()

@@ -83,7 +83,7 @@ func (c *Checkpoint) WithoutPlans() *Checkpoint {
 
 // KeyOf returns the stored form of a plan.
 func KeyOf(d plan.Stored) Key {
-	key := Key{Key: d.Key, State: d.State, Links: d.Links, Gateway: d.Gateway}
+	key := Key{Key: d.Key, State: d.State, Links: d.Links, Gateway: d.Gateway, Egress: d.Egress}
 	total := 0
 	for _, checks := range d.Checks {
 		total += len(checks)
@@ -120,13 +120,13 @@ func KeyOf(d plan.Stored) Key {
 // Plan is the inverse of KeyOf.
 func (k Key) Plan() plan.Desired {
 	d := plan.Stored{
-		Key: k.Key, State: k.State, Links: k.Links, Gateway: k.Gateway,
+		Key: k.Key, State: k.State, Links: k.Links, Gateway: k.Gateway, Egress: k.Egress,
 		Checks:   map[netstate.DestinationKey][]plan.Check{},
 		Owners:   map[netstate.ServiceKey]types.NamespacedName{},
 		Policies: map[netstate.ServiceKey]*plan.Policy{},
 		Unready:  map[netstate.DestinationKey]string{},
 	}
-	if len(k.Delivered) > 0 {
+	if len(k.Delivered)+len(k.Nodes) > 0 {
 		d.Delivered = map[netstate.DestinationKey]plan.Delivered{}
 		d.Nodes = map[netip.Addr]netip.Addr{}
 	}

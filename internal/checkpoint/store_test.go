@@ -31,6 +31,7 @@ func examplePlan() plan.Desired {
 	return plan.Desired{
 		Stored: plan.Stored{
 			Key: key.Key, State: key.State, Links: []string{"veth1", "veth2"},
+			Egress: []netstate.EgressReturn{{VIP: key.Key.Addr, Ports: netstate.SourcePorts{First: 4096, Last: 8191}, Delivery: delivery}},
 			Gateway: netip.PrefixFrom(key.Key.Addr,
 				24), Owners: map[netstate.ServiceKey]types.NamespacedName{service: {
 				Namespace: "shop",

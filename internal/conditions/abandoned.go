@@ -42,6 +42,7 @@ func Abandoned(vs *v1alpha1.VirtualServer, now time.Time) (desired v1alpha1.Virt
 	programmed := set.set(v1alpha1.ConditionProgrammed, metav1.ConditionUnknown, v1alpha1.ReasonNoDirector,
 		"the last director has left DirectorPool "+vs.Spec.DirectorPoolName+"; add a node to the pool")
 	set.ready(*accepted, programmed, readiness{})
+	set.egressReady(Outcome{VirtualServer: vs}, *accepted, programmed)
 	desired = *vs.Status.DeepCopy()
 	desired.Conditions = set.conditions
 	desired.Addresses = nil

@@ -73,9 +73,10 @@ func Groups(cached *v1alpha1.VirtualServer, desired v1alpha1.VirtualServerStatus
 	return slices.Sorted(maps.Keys(groups))
 }
 
-// ReporterApply returns the status apply configuration for everything except the addresses outside
+// ReporterApply returns the status apply configuration for everything except egress and the addresses outside
 // the given groups.
 func ReporterApply(vs *v1alpha1.VirtualServer, desired v1alpha1.VirtualServerStatus, groups ...int32) (*unstructured.Unstructured, error) {
+	desired.Egress = nil
 	desired.Addresses = slices.DeleteFunc(slices.Clone(desired.Addresses), func(a v1alpha1.AddressStatus) bool {
 		return !slices.Contains(groups, a.Group)
 	})
@@ -85,6 +86,7 @@ func ReporterApply(vs *v1alpha1.VirtualServer, desired v1alpha1.VirtualServerSta
 // ReportDiffers reports whether ReporterApply without groups would change the object.
 func ReportDiffers(cached *v1alpha1.VirtualServer, desired v1alpha1.VirtualServerStatus) bool {
 	have := cached.Status
+	have.Egress, desired.Egress = nil, nil
 	have.Addresses, desired.Addresses = nil, nil
 	have.Conditions, desired.Conditions = byType(have.Conditions), byType(desired.Conditions)
 	return !equality.Semantic.DeepEqual(have, desired)

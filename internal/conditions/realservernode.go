@@ -57,6 +57,8 @@ type NodeOutcome struct {
 	ForwardedPods []string
 	// ForwardingProblem is why the node cannot forward to its pods, or empty.
 	ForwardingProblem string
+	// Egress is sorted by VirtualServer.
+	Egress []v1alpha1.NodeEgress
 	// Capabilities are those that the agent has enabled.
 	Capabilities []v1alpha1.Capability
 	Tracking     Tracking
@@ -108,6 +110,7 @@ func RealServerNode(in NodeOutcome) v1alpha1.RealServerNodeStatus {
 	status.VirtualServers = truncateFairly(in.ForwardedVirtualServers, maxForwarded)
 	status.HandedOnPods = in.ForwardedPods[:min(len(in.ForwardedPods), maxForwardedPods)]
 	status.HandOnProblem, status.Capabilities = in.ForwardingProblem, in.Capabilities
+	status.Egress = limitEgress(in.Egress)
 	if in.Namespaces > 0 {
 		status.Counts.NetworkNamespaces = new(int32(min(in.Namespaces, math.MaxInt32)))
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/egress"
 	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 )
 
@@ -69,6 +70,8 @@ type Address struct {
 	Overruled map[netstate.ServiceKey]struct{}
 	// Ejected are the servers that passive failure detection has taken out of service.
 	Ejected ejection.Set
+	// Egress concerns only the VirtualServer of the Outcome.
+	Egress egress.Report
 }
 
 // VirtualServer returns the complete status. ReporterApply and
@@ -97,6 +100,7 @@ func VirtualServer(in Outcome) v1alpha1.VirtualServerStatus {
 	if !prepared || accepted.Status == metav1.ConditionTrue {
 		set.ready(accepted, programmed, ready)
 	}
+	set.egressReady(in, accepted, programmed)
 	status := v1alpha1.VirtualServerStatus{
 		Conditions:         set.conditions,
 		ObservedGeneration: vs.Generation,

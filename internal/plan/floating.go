@@ -41,7 +41,7 @@ func (p *Policy) setFloating(vs *parsed.VirtualServer, s *Snapshot) {
 // hostChecks returns the check that moves a floating address away from a dead host on the link, without
 // waiting for the timeouts of its health checks.
 func (r *resolver) hostChecks(vs *parsed.VirtualServer, c *candidate) []Check {
-	if vs.Policy.Floating == nil || c.pod != nil || !r.snapshot.topology().OnLink(c.addr) {
+	if vs.Policy.Floating == nil || c.pod != nil || !r.snapshot.Topology().OnLink(c.addr) {
 		return nil
 	}
 	if reach := r.reach(c.addr); reach.Gateway.IsValid() || reach.Link != r.snapshot.LocalNode.Connected.Of(c.addr).Link {

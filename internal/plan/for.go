@@ -23,7 +23,7 @@ import (
 func For(s Snapshot) (Desired, []Rejection) {
 	desired := newDesired(s.Key)
 	var rejections []Rejection
-	admitter := s.admitter()
+	admitter := s.Admitter()
 	res := newResolver(&s, admitter)
 	for _, vs := range admission.OldestFirst(s.VirtualServers) {
 		accepted, denial := admitter.Admit(vs)
@@ -38,7 +38,7 @@ func For(s Snapshot) (Desired, []Rejection) {
 	desired.addGateway(&s)
 	desired.addRouters(res)
 	desired.Holders = s.ControlPlane.Transferable[s.Key.Addr]
-	desired.RackNetwork = s.topology().RackNetwork()
+	desired.RackNetwork = s.Topology().RackNetwork()
 	desired.Links, desired.Local = res.links(), res.localAddresses()
 	slices.SortFunc(rejections, func(a, b Rejection) int { return compareNames(a.VirtualServer, b.VirtualServer) })
 	return desired, rejections
@@ -200,35 +200,6 @@ func Keys(vs *v1alpha1.VirtualServer) []netstate.Key {
 	return keys
 }
 
-// Component returns the VirtualServers that the plan of a VIP depends on, sorted by namespace and
-// name: those that use the VIP and, transitively, those that share another address with them.
-// lookup returns the VirtualServers that use an address. It is called once for each address in the
-// component, so the cost does not depend on the size of the cluster.
-func Component(key netstate.Key, lookup func(netip.Addr) []v1alpha1.VirtualServer) []v1alpha1.VirtualServer {
-	var found []v1alpha1.VirtualServer
-	known := map[types.NamespacedName]struct{}{}
-	visited := map[netstate.Key]struct{}{}
-	for next := []netstate.Key{key}; len(next) > 0; {
-		current := next[0]
-		next = next[1:]
-		if _, done := visited[current]; done || !current.Addr.IsValid() {
-			continue
-		}
-		visited[current] = struct{}{}
-		for _, vs := range lookup(current.Addr) {
-			name := nameOf(&vs)
-			if _, done := known[name]; done {
-				continue
-			}
-			known[name] = struct{}{}
-			found = append(found, vs)
-			next = append(next, Keys(&vs)...)
-		}
-	}
-	slices.SortFunc(found, func(a, b v1alpha1.VirtualServer) int { return compareNames(nameOf(&a), nameOf(&b)) })
-	return found
-}
-
 func nameOf(vs *v1alpha1.VirtualServer) types.NamespacedName {
 	return types.NamespacedName{Namespace: vs.Namespace, Name: vs.Name}
 }
@@ -264,7 +235,8 @@ func resolvePolicy(p *parsed.Policy, weights []uint32) Policy {
 	return resolved
 }
 
-func (s *Snapshot) admitter() *admission.Admitter {
+// Admitter returns a new Admitter for the snapshot's VirtualServers.
+func (s *Snapshot) Admitter() *admission.Admitter {
 	return admission.New(admission.Input{
 		VirtualServers: s.VirtualServers, Pool: s.Pool, NamespaceLabels: s.NamespaceLabels,
 		Reserved: s.Reserved, Directors: s.Directors, AddressClaims: s.AddressClaims,

@@ -43,7 +43,7 @@ type AgentView struct {
 func ForNode(s Snapshot, view AgentView) nodeplan.Plan {
 	result := nodeplan.New()
 	s.Nodes, s.LocalNode.Reach = nil, nil
-	admitter := s.admitter()
+	admitter := s.Admitter()
 	for _, obj := range admission.OldestFirst(s.VirtualServers) {
 		vs, denial := admitter.Admit(obj)
 		if denial != nil {
@@ -66,16 +66,18 @@ func (v *AgentView) addServices(result *nodeplan.Plan, res *resolver, vs *parsed
 	s := res.snapshot
 	service := nodeplan.Service{
 		VirtualServer: vs, Refused: s.refusedClients(vs), Ejects: s.ejects(vs), Stateless: s.usesBGP() && vs.Service.Stateless(),
-		Tunneled: s.topology().NeedsTunnel(v.Addresses),
+		Tunneled: s.Topology().NeedsTunnel(v.Addresses),
 	}
-	result.ReachedAt[s.Key.Addr] = s.topology().RouteTo(topology.Node{Addresses: v.Addresses}).Addr
+	result.ReachedAt[s.Key.Addr] = s.Topology().RouteTo(topology.Node{Addresses: v.Addresses}).Addr
 	if v.Ejected != nil {
 		service.Ejected = v.Ejected(s.Key)
 	}
 	for _, c := range pods {
 		result.Pods[c.uid] = struct{}{}
 		// If replies bypass the node, it cannot reverse the DNAT unless it also masquerades.
-		if !c.pod.HostNetwork && s.topology().OnPrimary(c.addr) && (v.TracksReplies == nil || !v.TracksReplies(c.addr)) {
+		onLAN := !c.pod.HostNetwork && s.Topology().OnPrimary(c.addr)
+		tracked := onLAN && v.TracksReplies != nil && v.TracksReplies(c.addr)
+		if onLAN && !tracked {
 			service.Masqueraded = append(service.Masqueraded, c.addr)
 		}
 	}

@@ -23,7 +23,7 @@ func (s *Snapshot) methodForPod(vs *parsed.VirtualServer, pod *Pod, addr netip.A
 		return forwarding.Node
 	case vs.Method == v1alpha1.ForwardingMethodDR || len(s.Networks) == 0 || vs.ChoosesServers():
 		return forwarding.Direct
-	case !s.topology().BesideAll(addr), pod.HostNetwork && vs.RemapsPorts(), s.needsDNAT(vs, pod, ports):
+	case !s.Topology().BesideAll(addr), pod.HostNetwork && vs.RemapsPorts(), s.needsDNAT(vs, pod, ports):
 		return forwarding.Node
 	default:
 		return forwarding.Direct

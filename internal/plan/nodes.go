@@ -29,7 +29,7 @@ func (r *resolver) reachNode(c *candidate, vs *parsed.VirtualServer) *admission.
 		return admission.Deny(v1alpha1.ReasonNotPrepared,
 			"the agent on node %s has not reported the node's addresses; check that the agent is running", c.pod.Node)
 	}
-	route := r.snapshot.topology().RouteTo(node.addresses())
+	route := r.snapshot.Topology().RouteTo(node.Topology())
 	if route.Tunneled && (route.Delivery.IsValid() || len(r.snapshot.Networks) > 0) {
 		c.method = forwarding.NodeTunnel
 	}
@@ -82,9 +82,9 @@ func (r *resolver) checkUnique(node string, route topology.Route) *admission.Den
 	if r.rivals == nil {
 		nodes := make(map[string]topology.Node, len(r.snapshot.Nodes))
 		for name, other := range r.snapshot.Nodes {
-			nodes[name] = other.addresses()
+			nodes[name] = other.Topology()
 		}
-		r.rivals = r.snapshot.topology().Rivals(nodes)
+		r.rivals = r.snapshot.Topology().Rivals(nodes)
 	}
 	if problem := r.rivals.Problem(node, route); problem != "" {
 		return admission.Deny(v1alpha1.ReasonNotAdjacent, "%s", problem)
@@ -165,4 +165,10 @@ func (r *resolver) nodeChecks(vs *parsed.VirtualServer, c *candidate) []Check {
 		probe.Target.Server = netip.AddrPortFrom(probed, netstate.DeliveryProbePort)
 	}
 	return []Check{{Name: "node", InitiallyUp: true, Probe: probe, OnFailure: vs.Policy.OnNodeFailure}}
+}
+
+// DeliveryProbe returns the check of one of Nodes. It equals that of the node's pods, so it runs only once.
+func (s Stored) DeliveryProbe(delivery netip.Addr) health.Probe {
+	server := netip.AddrPortFrom(delivery, netstate.DeliveryProbePort)
+	return health.Probe{Target: health.Target{Type: health.Node, Addr: s.Nodes[delivery], Server: server}, Schedule: nodeSchedule}
 }

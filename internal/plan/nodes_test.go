@@ -23,7 +23,7 @@ func TestNodesAreReachedOnNetworkOfVIP(t *testing.T) {
 		{"fd00:10::200", []netip.Addr{back}, netip.Addr{}, ""},
 	} {
 		s.Key.Addr = netip.MustParseAddr(tc.vip)
-		got := s.topology().RouteTo(topology.Node{Addresses: tc.node})
+		got := s.Topology().RouteTo(topology.Node{Addresses: tc.node})
 		if got.Addr != tc.want || got.Addr.IsValid() && got.Delivery.String() != tc.delivery {
 			t.Errorf("%+v: got %s as %s", tc, got.Addr, got.Delivery)
 		}

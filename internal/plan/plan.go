@@ -26,7 +26,7 @@ import (
 // Snapshot is the complete input for the plan of one VIP.
 type Snapshot struct {
 	Key netstate.Key
-	// VirtualServers is the Component of Key within the pool.
+	// VirtualServers is the admission.Component of Key within the pool.
 	VirtualServers []v1alpha1.VirtualServer
 	// Pool is nil if the DirectorPool does not exist.
 	Pool *v1alpha1.DirectorPool
@@ -143,6 +143,8 @@ type Stored struct {
 	Links []string
 	// Gateway is valid if Key is one of the pool's gateways. It has the prefix length of its network.
 	Gateway netip.Prefix
+	// Egress is set by package egress, which also adds to Nodes.
+	Egress []netstate.EgressReturn
 }
 
 // Policy controls how a service treats real servers that fail, recover or are removed. Its JSON keys

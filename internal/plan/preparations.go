@@ -19,7 +19,7 @@ import (
 // they still have connections. Finished and unselected pods are omitted. A selected pod that needs
 // no VIP has an empty list. The snapshot's Key, Source, Prepared and Reach are ignored.
 func Preparations(s Snapshot) map[types.UID][]netip.Addr {
-	admitter, pods := s.admitter(), indexPods(s.Pods)
+	admitter, pods := s.Admitter(), indexPods(s.Pods)
 	vips := map[types.UID][]netip.Addr{}
 	for _, obj := range admission.OldestFirst(s.VirtualServers) {
 		accepted, _ := admitter.Admit(obj)

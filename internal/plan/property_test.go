@@ -13,6 +13,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
@@ -214,7 +215,7 @@ func TestAdmissionDoesNotDependOnTheKey(t *testing.T) {
 		statuses := map[types.NamespacedName]bool{}
 		for i := range all {
 			for _, key := range Keys(&all[i]) {
-				s := testSnapshot(key.String(), Component(key, lookupIn(all))...)
+				s := testSnapshot(key.String(), admission.Component(key, lookupIn(all))...)
 				_, rejections := For(s)
 				refused := rejected(rejections)
 				for j := range s.VirtualServers {
@@ -259,7 +260,7 @@ func TestComponent(t *testing.T) {
 		t.Run(vip, func(t *testing.T) {
 			requested := map[netip.Addr]int{}
 			lookup := lookupIn(all)
-			found := Component(netstate.Key{Addr: netip.MustParseAddr(vip)}, func(addr netip.Addr) []v1alpha1.VirtualServer {
+			found := admission.Component(netstate.Key{Addr: netip.MustParseAddr(vip)}, func(addr netip.Addr) []v1alpha1.VirtualServer {
 				requested[addr]++
 				return lookup(addr)
 			})
@@ -277,7 +278,7 @@ func TestComponent(t *testing.T) {
 			}
 		})
 	}
-	if found := Component(netstate.Key{}, lookupIn(all)); len(found) > 0 {
+	if found := admission.Component(netstate.Key{}, lookupIn(all)); len(found) > 0 {
 		t.Errorf("component of the zero Key = %v, want none", found)
 	}
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan/topology"
 )
 
-func (s *Snapshot) topology() topology.Topology {
+// Topology returns the networks that concern the snapshot's VIP.
+func (s *Snapshot) Topology() topology.Topology {
 	return topology.Topology{
 		VIP:       s.Key.Addr,
 		Primary:   s.Networks,
@@ -17,7 +18,8 @@ func (s *Snapshot) topology() topology.Topology {
 	}
 }
 
-func (n Node) addresses() topology.Node {
+// Topology returns the fields on which the route to the node depends.
+func (n Node) Topology() topology.Node {
 	return topology.Node{Addresses: n.Addresses, Internal: n.Internal, ReadySince: n.ReadySince}
 }
 
@@ -25,6 +27,6 @@ func (n Node) addresses() topology.Node {
 func (p *Policy) setRacks(s *Snapshot, candidates []*candidate) {
 	adjacent := func(c *candidate) bool { return c.method.Adjacent }
 	inReach := func(c *candidate) bool { return c.excluded == nil || c.excluded.Reason != v1alpha1.ReasonNotAdjacent }
-	p.RackBound = s.topology().Racks && slices.ContainsFunc(candidates, adjacent)
+	p.RackBound = s.Topology().Racks && slices.ContainsFunc(candidates, adjacent)
 	p.OutOfReach = p.RackBound && !slices.ContainsFunc(candidates, inReach)
 }

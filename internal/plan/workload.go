@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -54,6 +55,8 @@ type Node struct {
 	PortRanges bool
 	// DeliveryProbe means that its agent has v1alpha1.CapabilityDeliveryProbe.
 	DeliveryProbe bool
+	// Egress is keyed by VirtualServer.
+	Egress map[types.NamespacedName]v1alpha1.NodeEgress
 }
 
 // Endpoint is one address of an EndpointSlice.

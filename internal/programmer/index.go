@@ -27,6 +27,7 @@ const (
 	hasEjectable
 	hasLinks
 	hasNodes
+	hasEgress
 	hasTranslation
 	hasStatelessTCP
 	hasStatelessSCTP
@@ -70,6 +71,7 @@ func (e *entry) summarize() summary {
 		}
 		s.has[hasLimitedTCP] = limitsStateful(e.desired.State, netstate.TCP)
 		s.has[hasLimitedSCTP] = limitsStateful(e.desired.State, netstate.SCTP)
+		s.has[hasEgress] = len(e.desired.Egress) > 0
 		s.has[hasLinks], s.has[hasNodes] = len(e.desired.Links) > 0, len(e.desired.Nodes) > 0
 	}
 	if e.phase != planned {

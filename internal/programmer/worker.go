@@ -54,6 +54,9 @@ type Kernel interface {
 	Intact(context.Context, netstate.ServiceKey) (bool, error)
 	// SetTranslation sets the NAT destinations and gateways of all keys.
 	SetTranslation(context.Context, netstate.Translation) error
+	// SetEgress sets the nodes that get the replies to connections from VIPs, and Egress reads them.
+	SetEgress(context.Context, []netstate.EgressReturn) error
+	Egress(context.Context) ([]netstate.EgressReturn, error)
 	// CheckForwarding returns an error if the node does not route the replies of a real server.
 	CheckForwarding(context.Context, netip.Addr) error
 	// Digests returns a hash of each key's state, without thresholds, scheduler flags and connections.
@@ -83,6 +86,8 @@ type Worker struct {
 
 	// busy is held while a batch runs. The lock order is busy, mu, then Store.mu or drift.mu.
 	busy sync.Mutex
+	// egress is protected by busy.
+	egress egressState
 
 	mu       sync.Mutex
 	settings settings
@@ -167,6 +172,10 @@ func (w *Worker) runJobs(ctx context.Context, jobs []*job, start time.Time) {
 		w.finish(ctx, j, start)
 	}
 	_ = w.syncTranslation(ctx) // It only removes unused entries, and the next batch retries.
+	if err := w.syncEgress(ctx); err != nil && ctx.Err() == nil {
+		w.log.Error("Failed to program egress", "error", err)
+		w.queue.AddAfter(jobs[0].key, egressRetryInterval)
+	}
 }
 
 // finish stores the outcome of a job and schedules the key's next reconcile.
@@ -338,6 +347,7 @@ func (w *Worker) Forget() []netstate.Key {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.settings.answers = KernelAnswers{}
+	w.egress = egressState{}
 	return w.Store.reset()
 }
 

@@ -92,3 +92,13 @@ func Connect(ctx context.Context, address netip.AddrPort) Reply {
 		return ""
 	}
 }
+
+// Egress is an agent's test of the connections from one VIP.
+type Egress struct {
+	// Returned means that a datagram to one of the node's source ports came back through a director.
+	Returned bool `json:"returned"`
+	// Ports are those in use for the busiest server. The limit is 0 if the node has no range.
+	Ports Usage `json:"ports"`
+	// Answered counts the recent TCP connections that got a reply.
+	Answered int `json:"answered"`
+}

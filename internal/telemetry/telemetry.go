@@ -21,6 +21,8 @@ const (
 	PortsPath = "/live/v1/ports"
 	// CapacityPath returns a director's Capacity.
 	CapacityPath = "/live/v1/capacity"
+	// EgressPath returns an agent's Egress for the parameter "vip". It requires POST.
+	EgressPath = "/live/v1/egress"
 	// ProbePath returns a Probe for the Target in the parameter "target". It requires POST.
 	ProbePath = "/live/v1/probe"
 )

@@ -20,6 +20,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 )
 
 var update = flag.Bool("update", false, "rewrite the expected output in testdata")
@@ -221,7 +222,7 @@ func (s *scenario) snapshot(key netstate.Key) plan.Snapshot {
 		Reserved:        byAddress(s.site.Reserved),
 		Directors:       byAddress(s.site.Directors),
 	}
-	snapshot.VirtualServers = plan.Component(key, func(addr netip.Addr) []v1alpha1.VirtualServer {
+	snapshot.VirtualServers = admission.Component(key, func(addr netip.Addr) []v1alpha1.VirtualServer {
 		var found []v1alpha1.VirtualServer
 		for _, vs := range s.servers {
 			if slices.Contains(vs.Spec.Addresses, v1alpha1.IPAddress(addr.String())) {

@@ -104,19 +104,24 @@ func run(ctx context.Context, o options, stderr io.Writer) error {
 	checks := newChecks(api, changed)
 	defer checks.Close()
 	hop := &lasthop.LastHop{Timeout: netns.DefaultTimeout}
-	counters := connections{LastHop: hop, sysctls: o.sysctls}
-	counters.register(metrics.Registry)
 	repairs := ctrlmanager.NewRepairs(log)
 	node := &repairer{hop: hop, tunnels: tunnels, replies: replies, retry: changed.Notify, report: repairs.Report}
 	c := &cluster{api: api, repairs: repairs, options: o, log: log, pods: agent, addresses: addresses.Addresses, changed: changed}
-	c.forwarder = controller.Forwarder{
-		LastHop: node, Tunnels: repairedTunnels{node}, Replies: repairedReplies{node}, Connections: counters, Health: checks,
-		TracksReplies: func(pod netip.Addr) bool { return route.TracksReplies(o.sysctls, pod) },
-	}
+	c.addForwarder(node, checks)
+	c.addEgress(node, runtime)
 	c.ejector = newPodEjector(hop.Handshakes(), checks, changed, log)
 	cache := c.newFlowCache(reserveKernelMemory(o))
 	defer c.cleanUp(cache.Remove, hop.Remove, podCounters.Remove, tunnels.Restore, replies.Restore)
-	return c.runAll(ctx, node, addresses.Run, agent.Run, c.run, c.ejector.Run, node.run, cache.Run)
+	return c.runAll(ctx, node, addresses.Run, agent.Run, c.run, c.ejector.Run, node.run, cache.Run, c.egress.Run, c.egress.tracker.Run)
+}
+
+func (c *cluster) addForwarder(node *repairer, checks *health.Scheduler) {
+	counters := connections{LastHop: node.hop, sysctls: c.options.sysctls}
+	counters.register(metrics.Registry)
+	c.forwarder = controller.Forwarder{
+		Tunnels: repairedTunnels{node}, Replies: repairedReplies{node}, Connections: counters, Health: checks,
+		TracksReplies: func(pod netip.Addr) bool { return route.TracksReplies(c.options.sysctls, pod) },
+	}
 }
 
 func connect(ctx context.Context, o options, log *slog.Logger) (ctrlmanager.API, error) {
@@ -174,7 +179,7 @@ func (c *cluster) runAll(ctx context.Context, node *repairer, loops ...func(cont
 		return listen.Serve(ctx, c.options.metrics, listen.Metrics("realserver", metrics.Registry, traffic))
 	})
 	group.Go(func() error {
-		return listen.Serve(ctx, c.options.health, export.Handler(source, listen.Health(c.alive, c.ready)))
+		return listen.Serve(ctx, c.options.health, export.Handler(source, export.EgressHandler(c.egress.Test, listen.Health(c.alive, c.ready))))
 	})
 	return group.Wait()
 }

@@ -55,7 +55,8 @@ func (c *nodeCleaner) run(ctx context.Context) error {
 	}
 	c.log.Info("Cleaning up the node, because the DaemonSet no longer selects it")
 	node := &v1alpha1.RealServerNode{ObjectMeta: metav1.ObjectMeta{Name: c.node}}
-	clearStatus := client.RawPatch(types.MergePatchType, []byte(`{"status":{"virtualServers":null,"handedOnPods":null,"pods":null}}`))
+	const cleared = `{"status":{"virtualServers":null,"handedOnPods":null,"pods":null,"egress":null}}`
+	clearStatus := client.RawPatch(types.MergePatchType, []byte(cleared))
 	if err := c.api.Status().Patch(ctx, node, clearStatus); client.IgnoreNotFound(err) != nil {
 		// Directors keep sending, so the node must keep forwarding.
 		return fmt.Errorf("clearing the status of RealServerNode %s: %w", c.node, err)

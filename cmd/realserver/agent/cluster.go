@@ -32,6 +32,7 @@ type cluster struct {
 	flowCache controller.FlowCache
 	repairs   *ctrlmanager.Repairs
 	ejector   *podEjector
+	egress    egressNode
 	addresses func() []netip.Prefix
 	changed   wakeup.Signal
 

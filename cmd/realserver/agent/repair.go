@@ -100,7 +100,7 @@ func (r *repairer) run(ctx context.Context) {
 func (r *repairer) repair(ctx context.Context, batch []drift.Change) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.rules.Delivered)+len(r.rules.Services) == 0 {
+	if r.rules.Empty() {
 		return nil
 	}
 	var tunnelErr, rulesErr, repliesErr error

@@ -1,17 +1,15 @@
 package balancing
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
 
-	yamlv3 "go.yaml.in/yaml/v3"
 	strictjson "sigs.k8s.io/json"
-	"sigs.k8s.io/yaml"
+
+	"github.com/lvs-operator/lvs-operator/controllers/service/annotation"
 )
 
 // MaxBytes limits the annotation, which the manager caches for each Service.
@@ -54,7 +52,7 @@ func parse(text string) (settings, error) {
 	if strings.TrimSpace(text) == "" {
 		return settings{}, nil
 	}
-	data, err := toJSON(strings.TrimPrefix(text, "\ufeff"))
+	data, err := annotation.ToJSON(text)
 	if err != nil {
 		return nil, err
 	}
@@ -80,61 +78,4 @@ func parse(text string) (settings, error) {
 		return nil, errors.New("schedulerFlags requires scheduler")
 	}
 	return s, nil
-}
-
-// toJSON converts YAML. It leaves JSON as it is, because the YAML parser rejects some of its escapes and tabs.
-func toJSON(text string) ([]byte, error) {
-	if json.Valid([]byte(text)) {
-		return []byte(text), nil
-	}
-	if err := checkDocument(text); err != nil {
-		return nil, err
-	}
-	data, err := yaml.YAMLToJSONStrict([]byte(text))
-	if err != nil {
-		return nil, syntaxError(err)
-	}
-	return data, nil
-}
-
-// checkDocument rejects text after the first document, which the conversion to JSON would ignore, and
-// aliases, which would evade MaxBytes.
-func checkDocument(text string) error {
-	decoder := yamlv3.NewDecoder(strings.NewReader(text))
-	for first := true; ; first = false {
-		var document yamlv3.Node
-		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return syntaxError(err)
-		}
-		if !first && slices.ContainsFunc(document.Content, func(node *yamlv3.Node) bool { return node.ShortTag() != "!!null" }) {
-			return fmt.Errorf("line %d: it must be a single YAML document", document.Line)
-		}
-		if alias := firstAlias(&document); alias != nil {
-			return fmt.Errorf("line %d: YAML aliases are not supported", alias.Line)
-		}
-	}
-}
-
-func firstAlias(node *yamlv3.Node) *yamlv3.Node {
-	if node.Kind == yamlv3.AliasNode {
-		return node
-	}
-	for _, child := range node.Content {
-		if alias := firstAlias(child); alias != nil {
-			return alias
-		}
-	}
-	return nil
-}
-
-// syntaxError reduces an error of the YAML libraries to one line.
-func syntaxError(err error) error {
-	text := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "yaml: "), "unmarshal errors:")
-	text = strings.Join(strings.Fields(text), " ")
-	if strings.Contains(text, "cannot start any token") {
-		text += "; indent with spaces, and quote special characters"
-	}
-	return errors.New(text)
 }

@@ -201,6 +201,9 @@ func (m *Manager) Restore(keys []checkpoint.Key) {
 // probes maps each probe of a plan to the namespace whose budget it uses.
 func probes(desired plan.Desired) map[health.Probe]string {
 	all := map[health.Probe]string{}
+	for _, r := range desired.Egress {
+		all[desired.DeliveryProbe(r.Delivery)] = ""
+	}
 	for destination, checks := range desired.Checks {
 		for _, check := range checks {
 			all[check.Probe] = desired.Owners[destination.Service].Namespace

@@ -292,7 +292,7 @@ func (a *Admitter) checkConflicts(vs *parsed.VirtualServer, obj *v1alpha1.Virtua
 	for _, addr := range vs.Addresses {
 		reserved := a.isControlPlaneAddress(addr)
 		if len(a.holders(addr)) > 0 && !reserved {
-			if denial := a.checkHeld(addr, vs); denial != nil {
+			if denial := cmp.Or(a.checkHeld(addr, vs), a.checkJoinsEgress(addr, vs)); denial != nil {
 				return denial
 			}
 			continue

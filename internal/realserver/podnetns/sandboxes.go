@@ -150,7 +150,7 @@ func (c *Client) query(ctx context.Context, s Sandbox) detail {
 	}
 	d, err := c.parseStatus(s, response)
 	if err != nil {
-		return detail{err: fmt.Errorf("sandbox %s of the container runtime at %s: %w", s.ID, c.socket, err)}
+		return detail{addresses: d.addresses, err: fmt.Errorf("sandbox %s of the container runtime at %s: %w", s.ID, c.socket, err)}
 	}
 	return d
 }
@@ -176,7 +176,7 @@ func (c *Client) parseStatus(s Sandbox, response *cri.PodSandboxStatusResponse) 
 	}
 	path, err := sandboxInfo.netns(c.dirs...)
 	if err != nil {
-		return detail{}, err
+		return detail{addresses: addresses}, err // Egress needs only the addresses.
 	}
 	if path == "" {
 		return detail{hostNetwork: true, addresses: addresses}, nil

@@ -54,6 +54,21 @@ func CapacityHandler(read func() (telemetry.Capacity, error), next http.Handler)
 	return mux
 }
 
+// EgressHandler is like Handler for telemetry.EgressPath.
+func EgressHandler(test func(context.Context, netip.Addr) (telemetry.Egress, error), next http.Handler) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/", next)
+	mux.Handle("POST "+telemetry.EgressPath, handler{slots: make(chan struct{}, maxRequests)}.serve(func(r *http.Request) (any, int, error) {
+		vip, err := netip.ParseAddr(r.URL.Query().Get("vip"))
+		if err != nil {
+			return nil, http.StatusBadRequest, err
+		}
+		result, err := test(r.Context(), vip)
+		return result, http.StatusInternalServerError, err
+	}))
+	return mux
+}
+
 type handler struct {
 	source Source
 	slots  chan struct{}
