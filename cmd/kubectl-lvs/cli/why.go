@@ -19,6 +19,7 @@ func (s *session) whyCommand() *cobra.Command {
 		Long: `Follow a packet from the client to the real servers and back, and stop at the first fault.
 
 Directors and agents open a few TCP connections to the real servers, without sending data.
+Unless you name a port, agents also test the way back for connections from the VIP (egress).
 
 Exit status: 0 the VIP answers; 1 some or all connections fail; 2 unknown.`,
 		Example: "  kubectl lvs why 192.168.11.200:80\n  kubectl lvs why svc/web -n shop --from 203.0.113.7",
@@ -81,16 +82,20 @@ func printReport(out io.Writer, report diagnose.Report) {
 		}
 		printTable(out, rows)
 		fmt.Fprintln(out)
+		verb := "answer"
+		if path.Egress {
+			verb = "work"
+		}
 		switch path.Status {
 		case diagnose.OK:
-			printLine(out, "%s answers.", path.Subject)
+			printLine(out, "%s %ss.", path.Subject, verb)
 		case diagnose.Failed:
-			printLine(out, "%s does not answer: %s", path.Subject, path.Problem.Cause)
+			printLine(out, "%s does not %s: %s", path.Subject, verb, path.Problem.Cause)
 			printLine(out, "%s:", path.Problem.Remedy)
 			printLine(out, "    %s", path.Problem.Command)
 			printLine(out, "See %s", path.Problem.Link)
 		default:
-			printLine(out, "Unknown whether %s answers: no fault was found, but the steps with ? were not tested.", path.Subject)
+			printLine(out, "Unknown whether %s %ss: no fault was found, but the steps with ? were not tested.", path.Subject, verb)
 		}
 	}
 }

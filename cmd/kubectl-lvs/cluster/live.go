@@ -73,6 +73,12 @@ func (c *Client) Probe(
 	return requestAll[telemetry.Probe](ctx, c, s, from, probe)
 }
 
+// TestEgress has agents test the connections from a VIP.
+func (c *Client) TestEgress(ctx context.Context, s *State, from []Reporter, vip netip.Addr) (map[Reporter]telemetry.Egress, []string) {
+	test := request{http.MethodPost, telemetry.EgressPath, url.Values{"vip": {vip.String()}}, probeTimeout}
+	return requestAll[telemetry.Egress](ctx, c, s, from, test)
+}
+
 type request struct {
 	method, path string
 	query        url.Values

@@ -4,7 +4,7 @@
 // Start with Run, which gathers the evidence. The steps that evaluate it do no I/O: allocation.go
 // and admission.go cover the API objects, director.go and routes.go the way into IPVS, servers.go the real
 // servers, lasthop.go the nodes and the replies, and hosts.go NAT and TUN. policy.go and racks.go add BGP's settings.
-// Live data takes precedence over a status,
+// egress.go follows the connections that pods open. Live data takes precedence over a status,
 // which can be stale.
 package diagnose
 
@@ -34,6 +34,7 @@ type Cluster interface {
 	client.Reader
 	Ports(context.Context, *cluster.State, []cluster.Reporter, netip.Addr) (cluster.Ports, []string)
 	Probe(context.Context, *cluster.State, []cluster.Reporter, telemetry.Target) (map[cluster.Reporter]telemetry.Probe, []string)
+	TestEgress(context.Context, *cluster.State, []cluster.Reporter, netip.Addr) (map[cluster.Reporter]telemetry.Egress, []string)
 }
 
 // Run diagnoses the ports that a query selects. It returns an error only if it cannot read the
@@ -69,6 +70,9 @@ func Run(ctx context.Context, c Cluster, state *cluster.State, q Query) (Report,
 		path := e.follow()
 		report.Status = worse(report.Status, path.Status)
 		report.Paths = append(report.Paths, path)
+	}
+	if q.Target.Port == 0 {
+		report.addEgress(ctx, c, selected, service)
 	}
 	return report, ctx.Err()
 }

@@ -25,6 +25,7 @@ type world struct {
 	// ports and probes have an entry for each director that responds.
 	ports  map[string]*telemetry.Port
 	probes map[string]*telemetry.Probe
+	egress map[cluster.Reporter]telemetry.Egress
 }
 
 func (w *world) Ports(context.Context, *cluster.State, []cluster.Reporter, netip.Addr) (cluster.Ports, []string) {

@@ -41,12 +41,13 @@ type Report struct {
 	Gaps []string `json:"gaps,omitempty"`
 }
 
-// Path is the result for one port of one VIP. Its steps end with the first that failed.
+// Path is the result for one port of one VIP, or for its egress. Its steps end with the first that failed.
 type Path struct {
 	Subject string   `json:"subject"`
 	Status  Status   `json:"status"`
 	Steps   []Step   `json:"steps"`
 	Problem *Problem `json:"problem,omitempty"`
+	Egress  bool     `json:"egress,omitempty"`
 }
 
 // Step is one stage of a packet's path.
@@ -103,6 +104,7 @@ const (
 	sectionNode       = "a-node-does-not-forward-to-its-pods"
 	sectionBGP        = "a-bgp-session-is-down"
 	sectionNAT        = "nat-or-a-tunnel-does-not-work"
+	sectionEgress     = "pods-do-not-connect-from-the-vip"
 	sectionReplies    = "replies-do-not-reach-the-client"
 )
 
