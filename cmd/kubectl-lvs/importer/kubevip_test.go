@@ -125,7 +125,6 @@ func TestKubeVIPRanges(t *testing.T) {
 				`{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "kubevip"}, "data": {"cidr-global": "10.0.0.8/30"}}]}`,
 			1, `error: Cilium.*\nrange:`,
 		},
-		"Service with egress":  {with(globalRange) + loadBalancer(`kube-vip.io/egress: "true"`, ""), 1, `egress`},
 		"Service without pool": {pod + loadBalancer("", "loadBalancerIP: 0.0.0.0"), 2, `DHCP`},
 	})
 }
@@ -147,4 +146,31 @@ func TestKubeVIPWithBGP(t *testing.T) {
 func FuzzKubeVIP(f *testing.F) {
 	f.Add(kubeVIP(controlPlane+"svc_enable=true") + namedConfigMap("kubevip", globalRange) + loadBalancer("", "loadBalancerIP: 10.0.0.5"))
 	fuzz(f, "kube-vip", "kube-vip-bgp")
+}
+
+func TestKubeVIPEgress(t *testing.T) {
+	const pods = "egress_podcidr=10.244.0.0/16"
+	with := func(env, annotations string) string {
+		return kubeVIP("svc_enable=true "+env) + namedConfigMap("kubevip", globalRange) +
+			loadBalancer(`kube-vip.io/egress: "true", `+annotations, "loadBalancerIP: 10.0.0.21")
+	}
+	expectAll(t, map[string]importCase{
+		"plain": {
+			with(pods, ""), 0,
+			`-n default annotate service s lvs-operator.io/egress='true'.*- 10.0.0.21\n +egress: Allowed.*default.*podNetworks:\n +- 10.244.0.0/16`,
+		},
+		"networks": {
+			with(pods, `kube-vip.io/egress-allowed-networks: "192.0.2.9/24, 1.1.1.1", kube-vip.io/egress-denied-networks: 192.0.2.0/28`), 0,
+			`='{"destinations":\["192.0.2.0/24","1.1.1.1/32"\],"except":\["192.0.2.0/28"\]}'`,
+		},
+		"BGP": {
+			with(pods+" bgp_enable=true bgp_as=65000 bgp_peers=10.0.0.1:65001::false", ""), 0,
+			`ranges:\n +- addresses:\n +- 10.0.0.21\n +announce: Both\n +withdraw: Never`,
+		},
+		"a mistake":          {with(pods, `kube-vip.io/egress-denied-networks: "x'"`), 1, `"x'" is not a network`},
+		"ports":              {with(pods, `kube-vip.io/egress-destination-ports: "udp:5060"`), 1, `applies to all ports`},
+		"no pod network":     {with("", ""), 1, `pool.egress.podNetworks`},
+		"no address":         {strings.Replace(with(pods, ""), "loadBalancerIP: 10.0.0.21", "", 1), 1, `has no address`},
+		"a name for a shell": {strings.Replace(with(pods, ""), "name: s,", "name: s;id,", 1), 1, `name or namespace is invalid`},
+	})
 }

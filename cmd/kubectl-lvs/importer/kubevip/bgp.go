@@ -173,7 +173,15 @@ func (r *reader) setAnnouncements() {
 		add(r.controlPlane, []v1alpha1.AddressRange{v1alpha1.AddressRange(r.config.Chart.ControlPlane.String())})
 	}
 	for _, rule := range r.config.Pool.Allow {
-		add(r.services, rule.Addresses)
+		if rule.Egress != v1alpha1.PermissionAllowed {
+			add(r.services, rule.Addresses)
+			continue
+		}
+		// Replies need the route before any pod is ready. The first matching range applies.
+		policy := v1alpha1.BGPRange{Addresses: rule.Addresses, Announce: r.services.mode(), Withdraw: v1alpha1.WithdrawNever}
+		if policy.Announce != v1alpha1.AnnounceL2 {
+			bgp.Ranges = slices.Insert(bgp.Ranges, 0, policy)
+		}
 	}
 	if r.services.mode() != v1alpha1.AnnounceL2 {
 		// kube-vip withdraws the route of a Service without endpoints.

@@ -35,7 +35,7 @@ var unread = source.Explanations{
 	{"annotation vip_packet* provider_config", source.Error, "directors take BGP peers only from pool.bgp.peers"},
 	{"enable_upnp", source.Error, "there is no UPnP; forward the ports on the router"},
 	{"mirror_dest_interface", source.Error, "directors do not mirror traffic"},
-	{"egress_* EGRESS_*", source.Warning, "pods cannot use a VIP as their source address"},
+	{"egress_* EGRESS_*", source.Note, "egress is imported with the Services that use it, and never applies within the cluster"},
 	{"svc_namespace", source.Warning, "the manager handles all namespaces; restrict ranges with pool.allow[].namespaceSelector"},
 	{"svc_election", source.Warning, model.OneDirector},
 	{"enable_node_labeling", source.Warning, "the active director's node gets no label"},
@@ -72,8 +72,10 @@ var unread = source.Explanations{
 // annotations explains a Service's annotations, without their prefix.
 var annotations = source.Explanations{
 	{"loadbalancerIPs ignore vipHost active-endpoint*", source.Harmless, ""},
-	{"egress", source.Error, "pods cannot use a VIP as their source address"},
-	{"egress-* flush-conntrack", source.Note, "it applies only to egress"},
+	{"egress egress-allowed-networks egress-denied-networks egress-destination-ports egress-ipv6", source.Harmless, ""}, // See readEgress.
+	{"egress-no-internal-traffic egress-detect-api-server", source.Note, "egress never applies to pods, nodes, VIPs or the API server"},
+	{"egress-internal egress-nftables-table", source.Note, "agents use their own nftables table"},
+	{"egress-source-ports flush-conntrack", source.Note, "agents move UDP flows to the VIP, and leave open TCP connections alone"},
 	{"serviceVLAN", source.Error, "kube-vip creates this interface, and directors do not; create it first, as in docs/guides/networks.md"},
 	{"serviceInterface", source.Warning, ownInterface},
 	{"forwardUPNP", source.Error, "there is no UPnP; forward the ports on the router"},

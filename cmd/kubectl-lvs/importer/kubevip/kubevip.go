@@ -112,6 +112,7 @@ func (r *reader) addContainer(s *settings) {
 	}
 	if services {
 		r.addClasses(s)
+		s.has(podCIDRVariable) // readEgress reads it later.
 	}
 	s.reportUnread()
 }

@@ -23,6 +23,7 @@ func (r *reader) readServices() {
 	}
 	var outside []v1alpha1.AddressRange
 	owners := map[netip.Addr]string{}
+	sources := map[string][]v1alpha1.AddressRange{}
 	namespaces, found := map[string]bool{}, false
 	for _, o := range r.objects {
 		if o.Type() != "v1/Service" {
@@ -36,7 +37,9 @@ func (r *reader) readServices() {
 		found = true
 		o.ReportAnnotations("kube-vip.io/", annotations, r.Report)
 		namespace := cmp.Or(o.Metadata.Namespace, metav1.NamespaceDefault)
-		for _, addr := range r.addressesOf(o) {
+		addresses := r.addressesOf(o)
+		sources[namespace] = append(sources[namespace], r.readEgress(o, namespace, addresses)...)
+		for _, addr := range addresses {
 			owners[addr] = cmp.Or(owners[addr], namespace)
 			if owners[addr] != namespace {
 				r.Warnf(o.Pos, "Services of different namespaces share %s; annotate them with lvs-operator.io/share first", addr)
@@ -53,6 +56,7 @@ func (r *reader) readServices() {
 	slices.Sort(outside)
 	selector := selectNamespaces(metav1.LabelSelectorOpIn, slices.Sorted(maps.Keys(namespaces)))
 	r.addRule("requested", v1alpha1.ServicesOnRequest, outside, selector)
+	r.allowEgress(sources)
 }
 
 func (r *reader) handles(service manifest.Object) bool {

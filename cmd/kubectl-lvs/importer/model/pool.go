@@ -33,6 +33,7 @@ func (b *builder) pool(configs []*Config, servers []v1alpha1.VirtualServer, char
 		adopt(b, c, "nodeSelector", &spec.NodeSelector, c.Pool.NodeSelector)
 		adopt(b, c, "interface", &spec.Interface, c.Pool.Interface)
 		spec.BGP = cmp.Or(spec.BGP, c.Pool.BGP)
+		adopt(b, c, "egress", &spec.Egress, c.Pool.Egress)
 		adopt(b, c, "ipvs", &spec.IPVS, c.Pool.IPVS)
 		adopt(b, c, "connectionSync", &spec.ConnectionSync, c.Pool.ConnectionSync)
 		adopt(b, c, "announcement", &spec.Announcement, c.Pool.Announcement)
