@@ -135,6 +135,13 @@ groups:
     annotations:
       summary: 'The conntrack table of {{ $labels.instance }} is almost full.'
       runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsconntracktablefull
+  - alert: LVSEgressPortsExhausted
+    expr: lvs_realserver_egress_ports_used / lvs_realserver_egress_ports > 0.8
+    for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $labels.instance }} has few source ports of {{ $labels.vip }} left for one server.'
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsegressportsexhausted
   - alert: LVSHashTableTooSmall
     expr: lvs_director_ipvs_entries / lvs_director_ipvs_buckets > 4
     for: 10m

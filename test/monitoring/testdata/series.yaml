@@ -23,6 +23,8 @@ healthy:
   'lvs_director_takeover_damped{instance="a"}': '0x20'
   'lvs_metrics_omitted_ports{instance="a"}': '0x20'
   'lvs_metrics_read_failed{instance="a"}': '0x20'
+  'lvs_realserver_egress_ports{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1"}': '4096x20'
+  'lvs_realserver_egress_ports_used{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1"}': '2800x20'
 # Each fault replaces or adds series. It must fire the alert of its name, and no other.
 faults:
   LVSNoRoutes:
@@ -70,6 +72,8 @@ faults:
     'lvs_director_transitions_total{instance="a",reason="Expired"}': '0+1x20'
   LVSConntrackTableFull:
     'lvs_realserver_tracked_connections{instance="a"}': '900x20'
+  LVSEgressPortsExhausted:
+    'lvs_realserver_egress_ports_used{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1"}': '3500x20'
   LVSHashTableTooSmall:
     'lvs_director_ipvs_entries{instance="a"}': '20000x20'
   LVSRangeExhausted:
