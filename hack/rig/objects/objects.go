@@ -145,3 +145,11 @@ func (c Client) Reset(ctx context.Context) error {
 	}
 	return errs
 }
+
+// AllowEgress grants egress from all of a pool's addresses to the pods of the rig.
+func AllowEgress(spec *v1alpha1.DirectorPoolSpec) {
+	spec.Egress = &v1alpha1.PoolEgress{PodNetworks: []v1alpha1.AddressRange{"10.244.0.0/16", "fd00::/64", "fd00:244::/32"}}
+	for i := range spec.Allow {
+		spec.Allow[i].Egress = v1alpha1.PermissionAllowed
+	}
+}
