@@ -75,11 +75,14 @@ func (m *model) outageEnd(r Record, s Service) time.Duration {
 	if r.is(CutOff) && s.onDRHosts() {
 		return m.cutOffEnd(r)
 	}
+	if s.IsEgress() && r.is(ServerDown) {
+		return 0
+	}
+	if s.IsEgress() && r.is(PowerCut, PodRollout) && r.hits(s.Servers()...) {
+		return m.deadline(r.Recovered, silentBound, m.knowsPodsOf(s.Servers()[0]))
+	}
 	if s.hasPods() && r.is(ServerDown, PodRollout) && r.hits(PodNodes...) {
-		// Only the API server reports the state of pods.
-		informed := func(t time.Duration) bool {
-			return m.hasAPI(t) && m.runs(Agent, r.Hosts[0], t) && !m.during(at(t), disturbsDirector)
-		}
+		informed := m.knowsPodsOf(r.Hosts[0])
 		if r.is(ServerDown) {
 			return min(m.deadline(r.Applied, silentBound, informed), r.Undone)
 		}
@@ -93,6 +96,13 @@ func (m *model) outageEnd(r Record, s Service) time.Duration {
 		return 0
 	}
 	return m.deadline(r.Applied, max(bound, m.hindrance(r, bound)), m.hasDirector)
+}
+
+// knowsPodsOf returns whether an agent and the directors can learn the state of a node's pods, which only the API server reports.
+func (m *model) knowsPodsOf(node string) func(time.Duration) bool {
+	return func(t time.Duration) bool {
+		return m.hasAPI(t) && m.runs(Agent, node, t) && !m.during(at(t), disturbsDirector)
+	}
 }
 
 // cutOffEnd returns when another director must serve. A handover needs gossip, the API server and a successor.
@@ -187,6 +197,8 @@ func (m *model) mayEnd(c Connection) bool {
 			return false
 		case r.is(CutOff):
 			return c.Service.onDRHosts()
+		case c.Service.IsEgress():
+			return r.hits(c.Server) && r.is(PowerCut, PodRollout) // Only the pod's node has state.
 		case r.hits(c.Server) && (r.disconnects() || r.is(ServerDown, PodRollout)):
 			return true
 		default:

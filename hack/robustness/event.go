@@ -79,23 +79,31 @@ const (
 	// Floating is a floating address, and Selected has nodes as its real servers.
 	Floating Service = "floating"
 	Selected Service = "selected"
+	// DirectorEgress and WorkerEgress are the connections that one pod opens from the VIPs of Node.
+	DirectorEgress Service = "director-egress"
+	WorkerEgress   Service = "worker-egress"
 	// Racks is the only service of the site with two racks.
 	Racks Service = "racks"
 )
 
 // Services lists the services of the site with one network.
-var Services = []Service{DR, Node, NAT, BGP, Floating, Selected}
+var Services = []Service{DR, Node, NAT, BGP, Floating, Selected, DirectorEgress, WorkerEgress}
 
 // Servers returns the hosts that answer for the service. A pod answers with the name of its node.
+// For egress, it returns the node of the pod that connects.
 func (s Service) Servers() []string {
 	return map[Service][]string{
 		DR: DRHosts, BGP: DRHosts, Floating: DRHosts, Node: PodNodes, Racks: PodNodes, NAT: NATHosts, Selected: Workers,
+		DirectorEgress: Directors[:1], WorkerEgress: Workers[1:],
 	}[s]
 }
 
 func (s Service) onDRHosts() bool { return slices.Equal(s.Servers(), DRHosts) }
 
 func (s Service) hasPods() bool { return s == Node || s == Racks }
+
+// IsEgress reports whether a pod is the client.
+func (s Service) IsEgress() bool { return s == DirectorEgress || s == WorkerEgress }
 
 // Routed reports whether clients reach the service by BGP.
 func (s Service) Routed() bool { return s == BGP || s == Racks }

@@ -64,6 +64,9 @@ func (m *model) hasDirector(t time.Duration) bool {
 }
 
 func (m *model) hasServer(s Service, t time.Duration) bool {
+	if s.IsEgress() {
+		return m.connected(s.Servers()[0], t) // The pod need not be ready.
+	}
 	return slices.ContainsFunc(s.Servers(), func(host string) bool {
 		return m.connected(host, t) && !m.during(at(t), func(r Record) bool { return r.hits(host) && r.is(ServerDown) })
 	})

@@ -48,6 +48,9 @@ func startClients(t *testing.T, s *site) *clients {
 	h := &c.history
 	h.Racks = *racks
 	for _, service := range h.Services() {
+		if service.IsEgress() {
+			continue
+		}
 		addresses := vips[service]
 		host := network.Client
 		if service.Routed() {
@@ -63,6 +66,7 @@ func startClients(t *testing.T, s *site) *clients {
 	c.send(ctx, &h.Controls, robustness.ControlInterval, network.Client, "", control, "udp")
 	if !*racks {
 		c.send(ctx, &h.Forbidden, 3*requestInterval, network.Far, robustness.DR, vips[robustness.DR], "tcp", "udp")
+		c.startEgress(ctx, t, s)
 		c.running.Go(func() { expireNeighbors(ctx, t) })
 	}
 	c.running.Go(func() { c.readConditions(ctx, t, s) })
@@ -99,7 +103,7 @@ func (c *clients) send(
 			vip, protocol := addresses[i%len(addresses)], protocols[i/len(addresses)%len(protocols)]
 			r := robustness.Request{Service: service, Flow: protocol + " " + vip, Start: due}
 			c.running.Go(func() {
-				conn, server, err := c.connect(host, protocol, vip)
+				conn, server, err := c.connectFor(service, host, protocol, vip)
 				r.Server, r.Took = server, c.now()-r.Start
 				if err != nil {
 					r.Err = err.Error()
@@ -147,7 +151,7 @@ func request(conn net.Conn, deadline time.Time) (server string, err error) {
 // hold keeps one connection open, and replaces it when it is lost.
 func (c *clients) hold(ctx context.Context, host string, service robustness.Service, vip string) {
 	for sleep(ctx, 200*time.Millisecond) {
-		conn, server, err := c.connect(host, "tcp", vip)
+		conn, server, err := c.connectFor(service, host, "tcp", vip)
 		if err != nil {
 			continue
 		}

@@ -69,7 +69,7 @@ func (s *server) answer(ctx context.Context, conn net.Conn) {
 		if _, err := conn.Read(make([]byte, 1)); err != nil {
 			return
 		}
-		_, _ = conn.Write([]byte(s.name))
+		_, _ = conn.Write(s.replyTo(conn.RemoteAddr()))
 	}
 }
 
@@ -80,6 +80,15 @@ func (s *server) answerDatagrams(ctx context.Context, conn net.PacketConn) {
 		if err != nil {
 			return
 		}
-		_, _ = conn.WriteTo([]byte(s.name), from)
+		_, _ = conn.WriteTo(s.replyTo(from), from)
 	}
+}
+
+// replyTo returns the client's address if the server has no name.
+func (s *server) replyTo(client net.Addr) []byte {
+	if s.name != "" {
+		return []byte(s.name)
+	}
+	address, _, _ := net.SplitHostPort(client.String())
+	return []byte(address)
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -111,6 +112,7 @@ func poolSpec(t *testing.T) func(*v1alpha1.DirectorPoolSpec) {
 				RealServers: []v1alpha1.AddressRange{"0.0.0.0/0", "::/0"},
 			},
 		}
+		allowEgress(spec)
 	}
 }
 
@@ -227,7 +229,10 @@ func virtualServer(service robustness.Service, family int, servers ...string) *v
 // addService creates a dual-stack Service with a pod on each of robustness.PodNodes.
 func (s *site) addService(t *testing.T) {
 	s.Create(t, &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: string(robustness.Node)},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: metav1.NamespaceDefault, Name: string(robustness.Node),
+			Annotations: map[string]string{v1alpha1.AnnotationEgress: strconv.FormatBool(!*racks)},
+		},
 		Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, IPFamilyPolicy: new(corev1.IPFamilyPolicyRequireDualStack), Selector: podLabels,
 			Ports: []corev1.ServicePort{{Name: "tcp", Port: 80}, {Name: "udp", Port: 80, Protocol: corev1.ProtocolUDP}},
@@ -257,6 +262,9 @@ func (s *site) awaitSteady(t *testing.T) {
 		return nil
 	})
 	for _, vs := range list.Items {
+		if vs.Spec.Egress != nil {
+			s.AwaitCondition(t, vs.Name, v1alpha1.ConditionEgressReady, v1alpha1.ReasonReady)
+		}
 		if vs.Spec.Floating != nil {
 			s.AwaitCondition(t, vs.Name, v1alpha1.ConditionReady, v1alpha1.ReasonReady) // Its spare is not ready.
 		} else {

@@ -15,8 +15,9 @@ ip rule; ip -6 rule
 cd /proc/sys/net/ipv4; grep . conf/*/arp_ignore conf/*/arp_announce conf/*/rp_filter conf/*/accept_local vs/expire* vs/sloppy*
 nft -s list ruleset | awk '
 	/^table/ {skip = $3 !~ /^lvs-operator/ || $2 == "netdev" || $2 != "inet" && $3 == "lvs-operator"}
-	/^\t(set|map|chain) / {part = $2}
-	!skip && part !~ /^(handshake|unknown|young)/ {gsub(/elements = |[{}\t]/, ""); gsub(/, */, "\n" part " "); print part, $0}'
+	/^\t(set|map|chain|ct) / {part = $2}
+	part ~ /^(handshake|unknown|young|egress-syns|egress-probes)/ {next}
+	!skip {gsub(/elements = |[{}\t]/, ""); gsub(/, */, "\n" part " "); print part, $0}'
 `
 
 // KernelConfiguration returns sorted lines that describe what the operator can configure on a host.
