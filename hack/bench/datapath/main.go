@@ -44,6 +44,7 @@ type options struct {
 	profile string
 	worst   bool
 	http    bool
+	egress  bool
 	source  string
 	docs    string
 }
@@ -63,7 +64,11 @@ func parse(args []string, help io.Writer) (options, error) {
 	flags.StringVar(&o.source, "source", "", "checkout whose director and agent are measured (default: the current one)")
 	flags.StringVar(&o.docs, "docs", "", "Markdown page to write the tables into")
 	flags.BoolVar(&o.http, "http", false, "measure requests of wrk to nginx instead, with 1 VIP and by default on fewer paths")
+	flags.BoolVar(&o.egress, "egress", false, "measure connections from a pod instead, with masquerading and from a VIP")
 	err := flags.Parse(args)
+	if o.egress {
+		o.paths = []string{egressPath}
+	}
 	if o.http {
 		o.vips = []int{1}
 		if !flags.Changed("paths") {
@@ -133,12 +138,15 @@ func compare(ctx context.Context, o options, out io.Writer) error {
 			return errors.Join(fmt.Errorf("%w\nThe logs are in %s", err, logFile), rig.SaveLogs(ctx, logFile))
 		}
 		fmt.Fprint(out, "\n", text)
-		name := "datapath"
-		if o.http {
-			name = "http"
+		section := harness.BenchmarkSection("datapath", "bench-datapath")
+		switch {
+		case o.egress:
+			section = harness.BenchmarkSection("egress", "bench-datapath")
+		case o.http:
+			section = harness.BenchmarkSection("http", "bench-http")
 		}
 		if o.docs != "" {
-			err = harness.BenchmarkSection(name, "bench-"+name).Write(o.docs, text)
+			err = section.Write(o.docs, text)
 		}
 		return err
 	})
@@ -150,6 +158,10 @@ func measure(ctx context.Context, rig *harness.Rig, o options, out io.Writer) (s
 		return "", err
 	}
 	origin, _ := harness.Summarize(rig.Origin())
+	if o.egress {
+		table, err := measureEgress(ctx, rig, o.rounds)
+		return origin + "\n\n" + table, err
+	}
 	parts := []string{origin + "\n"}
 	for _, vips := range o.vips {
 		if vips > 1 {

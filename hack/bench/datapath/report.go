@@ -25,7 +25,7 @@ func (s samples) median(path string, workload plan.Workload, f plan.Family) (ins
 	return harness.Median(values), true
 }
 
-// cell returns what a path adds to the direct path in each family, and the ratio to bare IPVS.
+// cell returns what a path adds to the direct path in each family, and the ratio to its baseline.
 func (s samples) cell(path string, workload plan.Workload) string {
 	var families []string
 	for _, f := range plan.Families() {
@@ -46,12 +46,16 @@ func (s samples) cell(path string, workload plan.Workload) string {
 }
 
 func (s samples) table(vips int, paths []plan.Path) string {
+	return s.tableOf(countVIPs(vips), plan.Workloads(), paths)
+}
+
+func (s samples) tableOf(title string, workloads []plan.Workload, paths []plan.Path) string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "| %s; IPv4 / IPv6 | %s |\n%s|\n",
-		countVIPs(vips), strings.Join(harness.Names(plan.Workloads()), " | "), strings.Repeat("|---", 1+len(plan.Workloads())))
+		title, strings.Join(harness.Names(workloads), " | "), strings.Repeat("|---", 1+len(workloads)))
 	for _, path := range paths {
 		fmt.Fprintf(&text, "| %s |", path.Title)
-		for _, workload := range plan.Workloads() {
+		for _, workload := range workloads {
 			fmt.Fprintf(&text, " %s |", s.cell(path.Name, workload))
 		}
 		text.WriteString("\n")

@@ -35,6 +35,9 @@ func BaselineOf(name string) string {
 	if strings.HasPrefix(name, "nat") || name == BareNAT {
 		return BareNAT
 	}
+	if slices.Contains([]string{Masqueraded, FromVIP, WithoutAgent}, name) {
+		return Masqueraded
+	}
 	return Bare
 }
 

@@ -18,6 +18,7 @@ const usage = `usage: runner up VIPS PATH...         create the hosts and progra
        runner join                    give all nodes the rules of kube-proxy
        runner measure ROUNDS PATH...  print the samples as JSON
        runner http ROUNDS PATH...     print the samples of wrk and nginx as JSON
+       runner egress ROUNDS PATH      set up a path, and print the samples of connections from its pod
        runner sync CONNECTIONS PATH   print the cost of the sync daemons as JSON
        runner worst 1 PATH...         print the samples of the worst cases as JSON
        runner flood N PATH WORKLOAD   repeat an operation, for a profile`
@@ -47,6 +48,8 @@ func run(ctx context.Context, args []string) error {
 		result, err = measure(count, paths)
 	case "http":
 		result, err = measureHTTP(ctx, count, paths)
+	case "egress":
+		result, err = measureEgress(ctx, count, paths[0])
 	case "worst":
 		result, err = measureWorstCases(ctx, paths)
 	case "sync":

@@ -63,20 +63,30 @@ func sample(path plan.Path, workload plan.Workload, f plan.Family, count int) (i
 	operation := map[plan.Workload]func() error{
 		plan.Datagram: e.datagram, plan.Exchange: e.exchange, plan.Connection: e.connection, plan.Foreign: e.exchange,
 	}[workload]
-	costs := make([]int64, count)
+	var cost int64
 	err = network.Do(plan.Client.Name, func() (err error) {
 		if workload != plan.Connection {
 			err = e.connect()
 		}
-		for i := 0; i < count && err == nil; i++ {
-			began := time.Now()
-			err = operation()
-			costs[i] = time.Since(began).Nanoseconds()
+		if err == nil {
+			cost, err = medianCost(operation, count)
 		}
 		return err
 	})
 	if err != nil {
 		return 0, fmt.Errorf("%s over %s on path %s: %w", workload, f, path.Name, err)
+	}
+	return cost, nil
+}
+
+func medianCost(operation func() error, count int) (int64, error) {
+	costs := make([]int64, count)
+	for i := range costs {
+		began := time.Now()
+		if err := operation(); err != nil {
+			return 0, err
+		}
+		costs[i] = time.Since(began).Nanoseconds()
 	}
 	slices.Sort(costs)
 	return costs[count/2], nil

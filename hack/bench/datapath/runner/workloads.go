@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
 
 	"golang.org/x/sys/unix"
 
@@ -36,11 +37,22 @@ func listen(path plan.Path, workload plan.Workload, f plan.Family) (*endpoints, 
 	if workload == plan.Foreign {
 		host, addr, port = path.Via.Name, plan.Address(path.Via, f), foreignPort
 	}
-	e := &endpoints{domain: unix.AF_INET6, kind: unix.SOCK_STREAM, listener: -1, client: -1, server: -1}
-	var wildcard unix.Sockaddr
-	e.to, wildcard = (&unix.SockaddrInet6{Addr: addr.As16(), Port: port}), (&unix.SockaddrInet6{Port: port})
-	if f == plan.IPv4 {
-		e.domain, e.to, wildcard = unix.AF_INET, &unix.SockaddrInet4{Addr: addr.As4(), Port: port}, &unix.SockaddrInet4{Port: port}
+	wildcard := [...]netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}[f]
+	return listenAt(host, socketAddress(wildcard, port), socketAddress(addr, port), workload)
+}
+
+func socketAddress(addr netip.Addr, port int) unix.Sockaddr {
+	if addr.Is4() {
+		return &unix.SockaddrInet4{Addr: addr.As4(), Port: port}
+	}
+	return &unix.SockaddrInet6{Addr: addr.As16(), Port: port}
+}
+
+// listenAt binds to local, for a client that connects to another address or the same.
+func listenAt(host string, local, to unix.Sockaddr, workload plan.Workload) (*endpoints, error) {
+	e := &endpoints{domain: unix.AF_INET6, kind: unix.SOCK_STREAM, to: to, listener: -1, client: -1, server: -1}
+	if addressOf(to).Is4() {
+		e.domain = unix.AF_INET
 	}
 	if workload.IsUDP() {
 		e.kind = unix.SOCK_DGRAM
@@ -49,7 +61,7 @@ func listen(path plan.Path, workload plan.Workload, f plan.Family) (*endpoints, 
 		if e.listener, err = e.socket(); err != nil {
 			return err
 		}
-		err = errors.Join(unix.SetsockoptInt(e.listener, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1), unix.Bind(e.listener, wildcard))
+		err = errors.Join(unix.SetsockoptInt(e.listener, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1), unix.Bind(e.listener, local))
 		if err != nil || e.kind == unix.SOCK_DGRAM {
 			return err
 		}
