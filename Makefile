@@ -52,7 +52,7 @@ NATIVE_BENCH = -args -all $(NATIVE_FLAGS) $(if $(PRODUCT)$(PROFILES)$(SIZES)$(CU
 checkout = rm -rf out/baseline && git clone -qn . out/baseline && git -C out/baseline checkout -q $(1)
 # The parts of e2e-all. The part rig needs no cluster. Each of the others runs on a cluster of its
 # own, and selects groups of TestE2E. The part rest has all remaining groups.
-PARTS         := rig network pods routed services kube-proxy rest update tutorials kubeadm cilium calico
+PARTS         := rig network pods routed services egress kube-proxy rest update tutorials kubeadm cilium calico
 PART_network  := ^(serving|pair)$$
 PART_pods     := ^pods$$
 PART_routed   := ^routed-pods$$
@@ -186,7 +186,7 @@ robustness-lifecycle: ## Replace pods, nodes, objects and etcd under traffic on 
 	  -compare=$(or $(COMPARE),true) $(if $(FLOW_CACHE),-flow-cache) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 
 .PHONY: e2e-all
-e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PARTS)))) ## Run all end-to-end tests, including the long ones. PART=rig, network, pods, routed, services, kube-proxy, rest, update, tutorials, kubeadm, cilium or calico runs one part. SLOWDOWN=3 slows the clocks of emulated nodes.
+e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PARTS)))) ## Run all end-to-end tests, including the long ones. PART=rig, network, pods, routed, services, egress, kube-proxy, rest, update, tutorials, kubeadm, cilium or calico runs one part. SLOWDOWN=3 slows the clocks of emulated nodes.
 	@$(if $(PART)$(CALICO),true,echo "The part calico did not run: it needs CALICO=CHECKOUT.")
 
 .PHONY: $(PARTS:%=e2e-%) e2e-rollback
@@ -206,6 +206,8 @@ e2e-routed:
 	$(E2E) -timeout 30m -run 'TestE2E/$(PART_routed)/behind_a_router' ./test/e2e -args $(LAB_FLAGS) -all -pods routed -separate-management
 e2e-services:
 	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed))/Service' ./test/e2e -args $(LAB_FLAGS) -all -pods routed
+e2e-egress:
+	$(E2E) -timeout 40m -v -run TestEgress ./test/e2e -args $(LAB_FLAGS)
 e2e-kube-proxy:
 	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -compared-pods routed
 	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -compared-pods bridge
@@ -242,6 +244,7 @@ e2e-kubernetes: ## Run the load balancer specs of Kubernetes, and write the resu
 .PHONY: bench-datapath
 bench-datapath: ## Compare the cost per packet and connection with bare IPVS, keepalived, kube-proxy and HAProxy.
 	@$(GO) run ./hack/bench/datapath --docs docs/dev/benchmarks.md
+	@$(GO) run ./hack/bench/datapath --docs docs/dev/benchmarks.md --egress
 
 .PHONY: bench-http
 bench-http: ## Compare the cost per HTTP request with the same load balancers, using nginx and wrk.

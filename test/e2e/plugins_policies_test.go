@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -12,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
@@ -20,13 +18,6 @@ import (
 
 func ofKind(kind string) metav1.LabelSelector {
 	return metav1.LabelSelector{MatchLabels: map[string]string{"kind": kind}}
-}
-
-// createForTest creates an object, and deletes it at the end of the test.
-func (p *pluginSite) createForTest(t *testing.T, object client.Object) {
-	t.Helper()
-	p.mustCreate(t, object)
-	t.Cleanup(func() { noError(t, p.api.Delete(context.Background(), object)) })
 }
 
 func policyWith(spec networkingv1.NetworkPolicySpec) *networkingv1.NetworkPolicy {
@@ -108,5 +99,25 @@ func (p *pluginSite) wantSameAnswers(t *testing.T, ours, references []string) {
 			t.Logf("%s gets %q from both", from.name, answers[:len(ours)])
 			return ""
 		})
+	}
+}
+
+// connectsFromVIP covers new pods, and then running pods under a policy that admits nothing and allows one server.
+func (p *pluginSite) connectsFromVIP(t *testing.T) {
+	e := p.newEgressSite(t, "client")
+	wantEchoes(t, e.callFromVIP(t, pluginNodes...))
+	allowed, forbidden := rs1+"/client", rs2+"/client"
+	for _, pod := range p.pods {
+		p.awaitAnswers(t, pod, map[string]string{allowed: e.vip, forbidden: e.vip, vipOf(p.services["cluster-"+director2]): "web-"})
+	}
+	p.createForTest(t, policyWith(networkingv1.NetworkPolicySpec{
+		PodSelector: ofKind("client"),
+		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress},
+		Egress: []networkingv1.NetworkPolicyEgressRule{{
+			To: []networkingv1.NetworkPolicyPeer{{IPBlock: &networkingv1.IPBlock{CIDR: rs1 + "/32"}}},
+		}},
+	}))
+	for _, pod := range p.pods {
+		p.awaitAnswers(t, pod, map[string]string{allowed: e.vip, forbidden: noAnswer})
 	}
 }

@@ -30,7 +30,7 @@ const exampleVIP = "192.168.11.200"
 var pluginNodes = []string{director1, director2}
 
 // pluginValues has a long Lease, because a starting plugin starves its node.
-var pluginValues = []string{serviceRange, "pool.election.leaseDuration=10s"}
+var pluginValues = append([]string{serviceRange, "pool.election.leaseDuration=10s"}, egressValues...)
 
 // pluginSite is a lab with a real network plugin. Each node has a server pod and a client pod.
 type pluginSite struct {

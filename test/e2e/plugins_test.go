@@ -37,10 +37,10 @@ func TestCilium(t *testing.T) {
 		})
 	}
 	const replaced, inBPF = "kubeProxyReplacement=true", "kubeProxyReplacement=true,bpf.masquerade=true"
-	mode("kube-proxy", "kubeProxyReplacement=false", allClients, policyByAddress, policiesForPods)
-	mode("replacement", replaced, allClients, policyByAddress, policiesForPods)
+	mode("kube-proxy", "kubeProxyReplacement=false", allClients, policyByAddress, policiesForPods, egress)
+	mode("replacement", replaced, allClients, policyByAddress, policiesForPods, egress)
 	mode("BPF host routing", inBPF, step{"delegation", (*pluginSite).delegates})
-	mode("BPF masquerading", inBPF+",bpf.hostLegacyRouting=true", allClients, policyByAddress, powerCut)
+	mode("BPF masquerading", inBPF+",bpf.hostLegacyRouting=true", allClients, policyByAddress, egress, powerCut)
 }
 
 func TestCalico(t *testing.T) {
@@ -50,11 +50,11 @@ func TestCalico(t *testing.T) {
 	noError(t, calico.Install(t.Context(), p.lab))
 	t.Run("IPIP", func(t *testing.T) {
 		noError(t, calico.Configure(t.Context(), p.lab, plugins.IPIP))
-		p.runSteps(t, allClients, policyByAddress, policiesForPods, step{"node address", (*pluginSite).keepsCalicoAddress})
+		p.runSteps(t, allClients, policyByAddress, policiesForPods, egress, step{"node address", (*pluginSite).keepsCalicoAddress})
 	})
 	t.Run("VXLAN", func(t *testing.T) {
 		noError(t, calico.Configure(t.Context(), p.lab, plugins.VXLAN))
-		p.runSteps(t, allClients, policyByAddress, powerCut)
+		p.runSteps(t, allClients, policyByAddress, egress, powerCut)
 	})
 }
 
@@ -62,6 +62,7 @@ var (
 	allClients      = step{"clients", (*pluginSite).servesAllClients}
 	policyByAddress = step{"policy by address", (*pluginSite).enforcesIPBlock}
 	policiesForPods = step{"policies for pods", (*pluginSite).treatsPodsLikeMetalLB}
+	egress          = step{"egress", (*pluginSite).connectsFromVIP}
 	// powerCut must be the last step on its cluster.
 	powerCut = step{"power cut", (*pluginSite).survivesPowerCut}
 )
@@ -110,6 +111,7 @@ func (p *pluginSite) delegates(t *testing.T) {
 		}
 		p.awaitAnswers(t, from, want)
 	}
+	p.newEgressSite(t, "client").awaitEgress(t, v1alpha1.ReasonEgressUnsupported)
 	local := p.services["local-"+director2]
 	p.awaitWhy(t, vipOf(local), "TrafficPolicyLocal")
 	p.awaitWhy(t, "vs/pods", `"remedy": "Cilium's BPF host routing`)

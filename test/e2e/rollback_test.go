@@ -11,7 +11,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -47,20 +46,23 @@ func TestRollback(t *testing.T) {
 	earlier := s.awaitImage(t, func(string) bool { return true })
 
 	s.wantNoFailure(t, "upgrade", addresses, func() {
-		noError(t, next.Install(t.Context(), append(withCache(values), "crds.enabled=true")...))
+		noError(t, next.Install(t.Context(), slices.Concat(withCache(values), egressValues, []string{"crds.enabled=true"})...))
 		s.awaitImage(t, func(image string) bool { return image != earlier })
 	})
 	wantOpen()
-	// Only the chart's Job can have added this field to the CRD.
-	limited := newVirtualServer("limited", "192.168.11.202", func(spec *v1alpha1.VirtualServerSpec) {
-		spec.ConnectionLimit = &v1alpha1.ConnectionLimit{PerSecond: 100}
-	})
-	noError(t, s.api.Create(t.Context(), limited, client.DryRunAll, client.FieldValidation(metav1.FieldValidationStrict)))
+	// Only the chart's Job can have added egress to the CRDs. It stays enabled during the rollback.
+	mail := s.newEgressSite(t, "web")
+	wantEchoes(t, mail.callFromVIP(t, director1, worker))
 	s.wantNoFailure(t, "rollback", addresses, func() {
 		noError(t, next.Helm(t.Context(), "rollback", deploy.Release, "--namespace", deploy.Namespace))
 		s.awaitImage(t, func(image string) bool { return image == earlier })
 	})
 	wantOpen()
+	for _, node := range []string{director1, worker} {
+		if mail.call(t, "web", node).source == mail.vip {
+			t.Errorf("%s still translates to the VIP", node)
+		}
+	}
 
 	// The earlier version must also be able to add VIPs, and to remove those that this one has changed.
 	added := loadBalancer("added", 80, intstr.FromInt32(cniPort), map[string]string{"kind": "web"})

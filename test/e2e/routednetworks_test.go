@@ -161,6 +161,14 @@ func worksWithFlannel(t *testing.T, s *suite) {
 		t.Log("this scenario needs routed pods on the worker: run make e2e-all PART=routed")
 		return
 	}
+	s.withEachFlannelBackend(t, func(t *testing.T) {
+		sharesEvenly(t, s)
+		s.awaitFlowCache(t)
+		s.requestFromNodes(t, "with Flannel")
+	})
+}
+
+func (s *suite) withEachFlannelBackend(t *testing.T, test func(*testing.T)) {
 	program := filepath.Join(t.TempDir(), "flannel")
 	build := exec.CommandContext(t.Context(), "go", "build", "-o", program, ".")
 	build.Dir = filepath.Join("..", "..", "hack", "lab", "flannel")
@@ -180,9 +188,7 @@ func worksWithFlannel(t *testing.T, s *suite) {
 			if err := s.lab.Flannel(t.Context(), program, backend); err != nil {
 				t.Fatal(err)
 			}
-			sharesEvenly(t, s)
-			s.awaitFlowCache(t)
-			s.requestFromNodes(t, "with "+string(backend))
+			test(t)
 		})
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"os/signal"
 	"syscall"
@@ -28,6 +30,7 @@ func main() {
 	tcp := flags.String("tcp", ":80", "HTTP listen address; "+readyPath+" reports readiness")
 	udp := flags.String("udp", ":80", "UDP listen address")
 	grace := flags.Duration("grace", 0, "how long to keep answering after SIGTERM, while not ready")
+	connect := flags.String("connect", "", "address to which to open one TCP connection at the start, which then echoes")
 	if err := flags.Parse(os.Args[1:]); err != nil {
 		if errors.Is(err, pflag.ErrHelp) {
 			return
@@ -35,6 +38,11 @@ func main() {
 		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	if *connect != "" {
+		go func() {
+			fmt.Fprintln(os.Stderr, "responder: the outgoing connection has ended:", call(ctx, *name, *connect))
+		}()
+	}
 	err = run(ctx, *name, *tcp, *udp, *grace)
 	stop()
 	if err != nil {
@@ -53,4 +61,17 @@ func run(terminating context.Context, name, tcp, udp string, grace time.Duration
 	defer end()
 	defer context.AfterFunc(terminating, func() { time.AfterFunc(grace, end) })()
 	return s.serve(terminating, stopped)
+}
+
+// call connects once, sends a line with the name and the duration of the handshake in milliseconds, and then echoes.
+func call(ctx context.Context, name, address string) error {
+	start := time.Now()
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	if _, err = fmt.Fprintln(conn, name, time.Since(start).Milliseconds()); err == nil {
+		_, err = io.Copy(conn, conn)
+	}
+	return errors.Join(err, conn.Close())
 }
