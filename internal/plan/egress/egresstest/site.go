@@ -38,7 +38,8 @@ func Snapshot(pods ...plan.Pod) *plan.Snapshot {
 	vs.Spec.RealServers = nil
 	vs.Spec.PodSelector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": "mail"}}
 	vs.Spec.Egress = &v1alpha1.Egress{}
-	vs.Status.Egress = &v1alpha1.EgressStatus{Ranges: []v1alpha1.EgressRange{{Node: Node, Ports: v1alpha1.EgressPorts{First: 4096, Last: 8191}}}}
+	first := v1alpha1.EgressRange{Node: Node, Ports: v1alpha1.EgressPorts{First: 4096, Last: 8191}}
+	vs.Status.Egress = &v1alpha1.EgressStatus{Ranges: []v1alpha1.EgressRange{first}}
 	pool := spectest.Pool()
 	pool.Spec.Egress = &v1alpha1.PoolEgress{PodNetworks: []v1alpha1.AddressRange{"10.244.0.0/16"}}
 	pool.Spec.Allow[0].Egress = v1alpha1.PermissionAllowed
