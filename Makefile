@@ -160,8 +160,9 @@ test-rig-half-2:
 test-rig-ci: ## Run one scenario of test-rig-virtual for each feature. test/rig/ci.txt lists them.
 	@$(MAKE) -j2 --output-sync=target test-rig-ci-1 test-rig-ci-2 test-rig-ci-3
 test-rig-ci-3: LONG = -all
+# The timeout counts virtual time, which passes about four times as fast as real time.
 test-rig-ci-1 test-rig-ci-2 test-rig-ci-3: test-rig-ci-%:
-	$(RIG) -timeout 40m -run "^($$(awk '$$1 == $* {print $$2}' test/rig/ci.txt | paste -sd'|'))\$$" ./test/rig -args -virtual-time $(LONG)
+	$(RIG) -timeout 80m -run "^($$(awk '$$1 == $* {print $$2}' test/rig/ci.txt | paste -sd'|'))\$$" ./test/rig -args -virtual-time $(LONG)
 
 .PHONY: test-counts
 test-counts: ## Compare the frames, API writes, watch traffic and memory of two simulated clusters, without emulation. PRODUCT works as for e2e.
