@@ -51,6 +51,9 @@ type Checkpoint struct {
 	// EachKey, if set, replaces Keys when saving. It yields one key at a time, because all keys
 	// together take as much memory as their plans. Load leaves it nil.
 	EachKey iter.Seq[Source] `json:"-"`
+	// Partial means that the existing file may have plans that are still missing here. A Writer
+	// then keeps that file, and tries again after its interval.
+	Partial bool `json:"-"`
 }
 
 // Source produces a Key on demand, so that an unchanged key need not be encoded again.

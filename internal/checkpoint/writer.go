@@ -76,7 +76,12 @@ func (w *Writer) run() {
 // save writes once. The dirty signal has been consumed before the snapshot is taken, so a
 // concurrent change causes another write.
 func (w *Writer) save() {
-	w.last = w.file.save(w.snapshot())
+	c := w.snapshot()
+	if c.Partial {
+		w.Changed()
+		return
+	}
+	w.last = w.file.save(c)
 	if w.last != nil {
 		w.onError(w.last)
 		w.Changed()
@@ -86,7 +91,9 @@ func (w *Writer) save() {
 func (w *Writer) flush() {
 	select {
 	case <-w.dirty:
-		w.last = w.file.save(w.snapshot())
+		if c := w.snapshot(); !c.Partial {
+			w.last = w.file.save(c)
+		}
 	default:
 	}
 }

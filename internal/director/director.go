@@ -199,12 +199,15 @@ func (d *Director) snapshot() checkpoint.Checkpoint {
 	d.mu.Lock()
 	pool := d.pool
 	s := d.session
-	list := d.peers.Snapshot().List
+	list := d.peers.Snapshot().ListOrRestored()
+	// This lasts for at most checkpointDelay.
+	awaitsPlans := d.restored != nil && !d.Plans.Planned(d.restored.Pool)
 	d.mu.Unlock()
 	if pool == nil {
 		return checkpoint.Checkpoint{NodeName: d.cfg.Node}
 	}
 	c := checkpoint.New(d.cfg.Node, *pool, list, d.Plans.Worker.Store.Plans())
+	c.Partial = awaitsPlans
 	if s != nil {
 		c.Groups = s.elections.Checkpoint()
 	}

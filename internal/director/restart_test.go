@@ -7,10 +7,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 func TestCheckpointOfAnotherPoolProvidesNoPeers(t *testing.T) {
@@ -70,6 +72,51 @@ func TestRestartWaitsOnlyForReachablePeers(t *testing.T) {
 				if !again.leads(0) {
 					t.Error("the director does not resume its group")
 				}
+			})
+		})
+	}
+}
+
+func TestRestartedDirectorKeepsItsCheckpointComplete(t *testing.T) {
+	onePlan := func(p *process) { p.Plans.Program(plantest.Plan(vip1, rs1)) }
+	onePlanThenSynced := func(p *process) {
+		onePlan(p)
+		advance(300 * time.Millisecond)
+		p.Synced("default")
+	}
+	noPeers := func(p *process) { p.SetPeers(peers.Rank{}, nil) }
+	for name, tc := range map[string]struct {
+		deliver             func(*process)
+		wait                time.Duration
+		wantKeys, wantPeers int
+	}{
+		"nothing":                       {func(*process) {}, time.Second, 2, 1},
+		"one of two plans":              {onePlan, time.Second, 2, 1},
+		"all plans before the peers":    {onePlanThenSynced, time.Second, 1, 1},
+		"peers, and then an API outage": {noPeers, checkpointDelay + time.Second, 2, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l, dir := &fakeLeases{}, t.TempDir()
+				first := active(t, l, dir)
+				first.plan(vip2)
+				first.SetPeers(peers.Rank{}, []peers.Peer{lb2()})
+				advance(5 * time.Second)
+				first.stop()
+				check := func(when string) {
+					c := checkpoint.NewStore(dir, slog.Default()).Load()
+					if len(c.Keys) != tc.wantKeys || len(c.Peers) != tc.wantPeers {
+						t.Errorf("%s: %d VIPs and %d peers, want %d and %d", when, len(c.Keys), len(c.Peers), tc.wantKeys, tc.wantPeers)
+					}
+				}
+
+				again := start(t, "lb-1", first.node, l, dir)
+				synctest.Wait()
+				tc.deliver(again)
+				advance(tc.wait)
+				check("while it runs")
+				again.stop()
+				check("after it has stopped")
 			})
 		})
 	}

@@ -159,7 +159,7 @@ func endpoints(set Set, bind netip.Addr) []gossip.Peer {
 		return nil
 	}
 	all := []gossip.Peer{}
-	for _, p := range set.listOrRestored() {
+	for _, p := range set.ListOrRestored() {
 		peer := gossip.Peer{Node: p.Node}
 		for _, addr := range p.Addresses() {
 			if addr.Is4() == bind.Is4() && !addr.IsLinkLocalUnicast() {

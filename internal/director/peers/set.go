@@ -85,10 +85,11 @@ func (s Set) Expected() []Peer {
 	if len(s.Keys) == 0 {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(s.listOrRestored()), func(p Peer) bool { return !p.Live })
+	return slices.DeleteFunc(slices.Clone(s.ListOrRestored()), func(p Peer) bool { return !p.Live })
 }
 
-func (s Set) listOrRestored() []Peer {
+// ListOrRestored returns List if it is known, and the list from the checkpoint otherwise.
+func (s Set) ListOrRestored() []Peer {
 	if s.Known {
 		return s.List
 	}
@@ -171,7 +172,7 @@ func (r *Registry) SetRestored(list []Peer) {
 func (r *Registry) UseRestored() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.set.List, r.set.Known = r.set.listOrRestored(), true
+	r.set.List, r.set.Known = r.set.ListOrRestored(), true
 }
 
 // Forget discards both lists.
