@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -56,10 +57,24 @@ func newControlPlane(t *testing.T) *controlPlane {
 		t.Cleanup(func() { server.Kill(t) })
 		c.servers = append(c.servers, server)
 	}
+	stop := keepGuestBusy()
+	defer stop()
 	for _, node := range c.Directors {
 		awaitAPI(t, node.Name, "127.0.0.1:6443")
 	}
 	return c
+}
+
+// keepGuestBusy keeps virtual time from skipping ahead. API servers start in real time, and an idle guest
+// would use up a timeout of minutes within seconds.
+func keepGuestBusy() (stop func()) {
+	var stopped atomic.Bool
+	go func() {
+		for rigtest.VirtualTime() && !stopped.Load() {
+			runtime.Gosched()
+		}
+	}()
+	return func() { stopped.Store(true) }
 }
 
 func (c *controlPlane) addNode(t *testing.T, host network.Host) *rigtest.Node {
