@@ -44,6 +44,8 @@ E2E = $(GO) test -tags e2e -count=1 -parallel 3
 LAB ?= e2e
 LAB_FLAGS = -lab $(LAB) $(if $(SLOWDOWN),-slowdown $(SLOWDOWN)) $(if $(FLOW_CACHE),-flow-cache)
 RIG = $(GO) test -tags rig -count=1 -parallel 3
+# In virtual time, a timeout also counts the idle time that the guest skips. All scenarios take over 5 such hours.
+VIRTUAL_TIMEOUT = 10h
 NATIVE = $(RIG) -timeout 3h -v ./test/native
 NATIVE_FLAGS = $(if $(PRODUCT),-product $(abspath $(PRODUCT))) $(if $(PROFILES),-profiles $(abspath $(PROFILES)))
 # A run with options does not replace the published table.
@@ -144,7 +146,7 @@ test-new-kernel: ## Run the tests of test-kernel with Debian's newest kernel.
 
 .PHONY: test-rig
 test-rig: ## Run the short scenarios with real directors in one guest. RUN=PATTERN selects tests, long ones too, and SKIP=PATTERN omits some. KERNEL=6.1, 6.12 or new selects the kernel. FLOW_CACHE=1 enables the cache, also for robustness. VIRTUAL_TIME=1 keeps a slow host from starving the guest.
-	$(RIG) -timeout 40m $(if $(RUN),-v -run '$(RUN)') $(if $(SKIP),-skip '$(SKIP)') ./test/rig -args $(if $(RUN),-all) \
+	$(RIG) -timeout $(if $(VIRTUAL_TIME),$(VIRTUAL_TIMEOUT),40m) $(if $(RUN),-v -run '$(RUN)') $(if $(SKIP),-skip '$(SKIP)') ./test/rig -args $(if $(RUN),-all) \
 	  $(if $(FLOW_CACHE),-flow-cache) $(if $(VIRTUAL_TIME),-virtual-time) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 
 # A guest in virtual time uses one core. Each half skips the tests of the other.
@@ -152,9 +154,9 @@ test-rig: ## Run the short scenarios with real directors in one guest. RUN=PATTE
 test-rig-virtual: ## Run the short scenarios of test-rig in virtual time, in two guests at once.
 	@$(MAKE) -j2 --output-sync=target test-rig-half-1 test-rig-half-2
 test-rig-half-1:
-	$(RIG) -timeout 60m -skip '^Test[^A-L]' ./test/rig -args -virtual-time
+	$(RIG) -timeout $(VIRTUAL_TIMEOUT) -skip '^Test[^A-L]' ./test/rig -args -virtual-time
 test-rig-half-2:
-	$(RIG) -timeout 60m -skip '^Test[A-L]' ./test/rig -args -virtual-time
+	$(RIG) -timeout $(VIRTUAL_TIMEOUT) -skip '^Test[A-L]' ./test/rig -args -virtual-time
 
 .PHONY: test-rig-ci test-rig-ci-1 test-rig-ci-2
 test-rig-ci: ## Run one scenario of test-rig-virtual for each feature. test/rig/ci.txt lists them.
@@ -196,7 +198,7 @@ e2e-rig:
 	$(GO) -C out/previous build -buildvcs=false -o bin/ ./cmd/director ./cmd/realserver
 	rm -rf out/0.3.0 && mkdir -p out/0.3.0 && git archive 2726f18 | tar -x -C out/0.3.0
 	$(GO) -C out/0.3.0 build -buildvcs=false -o ../previous/bin/0.3.0/ ./cmd/director ./cmd/realserver
-	$(RIG) -timeout 150m ./test/rig -args -all $(if $(VIRTUAL_TIME),-virtual-time) -previous $(abspath out/previous/bin)
+	$(RIG) -timeout $(if $(VIRTUAL_TIME),$(VIRTUAL_TIMEOUT),150m) ./test/rig -args -all $(if $(VIRTUAL_TIME),-virtual-time) -previous $(abspath out/previous/bin)
 	$(MAKE) robustness FOR=3m
 	$(MAKE) robustness REPLAY=test/robustness/testdata
 	$(MAKE) robustness-lifecycle
