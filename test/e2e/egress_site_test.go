@@ -73,13 +73,16 @@ func (e *egressSite) awaitEgress(t *testing.T, reason string) {
 }
 
 // call starts a pod that never becomes ready. Its postStart hook keeps the kubelet from publishing its address for 15 s.
-func (e *egressSite) call(t *testing.T, kind, node string) caller {
+func (e *egressSite) call(t *testing.T, kind, node string, changes ...func(*corev1.PodSpec)) caller {
 	t.Helper()
 	c := caller{pod: gatedPod(kind, kind+"-"+rand.String(5), node, cniPort)}
 	c.pod.Spec.TerminationGracePeriodSeconds = new(int64(15))
 	container := &c.pod.Spec.Containers[0]
 	container.Args = append(container.Args, "--grace=0", "--connect="+e.listener.Addr().String())
 	container.Lifecycle = &corev1.Lifecycle{PostStart: &corev1.LifecycleHandler{Sleep: &corev1.SleepAction{Seconds: 15}}}
+	for _, change := range changes {
+		change(&c.pod.Spec)
+	}
 	e.createForTest(t, c.pod)
 	noError(t, e.listener.SetDeadline(time.Now().Add(onNodes(3*time.Minute))))
 	var err error

@@ -30,6 +30,7 @@ func TestEgress(t *testing.T) {
 	e := s.newEgressSite(t, "mail")
 	callers := e.callFromVIP(t, worker, director1, director2)
 	wantEchoes(t, callers)
+	t.Run("an init container", e.translatesInitContainer)
 	t.Run("a stuck pod", e.ignoresStuckPod)
 	t.Run("a reused address", e.forgetsDeletedPod)
 	s.withEachFlannelBackend(t, func(t *testing.T) {
@@ -51,6 +52,20 @@ func TestEgress(t *testing.T) {
 	if t.Failed() {
 		s.dumpState(t)
 	}
+}
+
+// translatesInitContainer connects from an init container that never ends, so its pod stays Pending.
+func (e *egressSite) translatesInitContainer(t *testing.T) {
+	c := e.call(t, "mail", worker, func(spec *corev1.PodSpec) {
+		first := spec.Containers[0]
+		first.Name = "init"
+		first.Lifecycle = nil
+		spec.InitContainers = []corev1.Container{first}
+	})
+	if c.source != e.vip {
+		t.Errorf("the first connection comes from %s, want %s", c.source, e.vip)
+	}
+	wantEchoes(t, []caller{c})
 }
 
 // ignoresStuckPod keeps the gate closed with a selected pod that never gets a sandbox.
