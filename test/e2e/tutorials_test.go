@@ -72,7 +72,7 @@ func (s *suite) runRunbooks(t *testing.T, director string) {
 	r := s.newReader(t, "runbooks.md")
 	r.run(t, "go install ./cmd/kubectl-lvs", "")
 	const firstName = " -o jsonpath={.items[0].metadata.name}"
-	placeholders := strings.NewReplacer("NODE", director, "NAMESPACE", "default",
+	placeholders := strings.NewReplacer("NODE", director, "NAMESPACE", "default", "VIP", "192.168.11.240",
 		"POD", r.run(t, "kubectl -n lvs-operator-system get pods"+firstName, ""),
 		"vs/NAME", "vs/"+r.run(t, "kubectl get virtualservers"+firstName, ""))
 	commands := regexp.MustCompile(`(?m)^    kubectl .*`).FindAllString(r.unread, -1)
