@@ -45,6 +45,8 @@ type Config struct {
 	Kernel machine.Choice
 	// MemoryMiB is the guest's memory. The default is 2048.
 	MemoryMiB int
+	// Systemd adds the disk SystemdDisk. The first use downloads its packages.
+	Systemd bool
 	// CoarseTimers trades timer resolution for CPU time in an emulated guest. Benchmarks leave it off.
 	CoarseTimers bool
 	// CountInstructions gives the guest one emulated CPU, on which an instruction takes a nanosecond.
@@ -57,6 +59,9 @@ type Config struct {
 	// Progress receives a line for each download and build.
 	Progress io.Writer
 }
+
+// SystemdDisk is the guest's device with the image of rootfs.SystemdImage.
+const SystemdDisk = "/dev/pmem2"
 
 // EmulationEnv makes Go programs cheaper to emulate. Signals and page faults are what an emulated CPU
 // is slowest at. Benchmarks leave Go's defaults alone.

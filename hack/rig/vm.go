@@ -121,7 +121,7 @@ func prepare(ctx context.Context, tools *toolchain.Toolchain, config Config, dir
 		CPUs: guestCPUs, MemoryMiB: cmp.Or(config.MemoryMiB, 2048),
 		Initrd: filepath.Join(dir, "initrd"), Console: filepath.Join(dir, "console"),
 	}
-	var root, agent string
+	var root, systemd, agent string
 	var files map[string]string
 	group, preparing := errgroup.WithContext(ctx)
 	group.Go(func() (err error) {
@@ -134,7 +134,10 @@ func prepare(ctx context.Context, tools *toolchain.Toolchain, config Config, dir
 		if c.Accelerator, err = guest.ChooseAccelerator(preparing, guest.Auto, tools.Cache, c.Kernel, tools.Progress); err != nil {
 			return err
 		}
-		root, err = rootfs.BaseImage(preparing, tools, c.Kernel)
+		if root, err = rootfs.BaseImage(preparing, tools, c.Kernel); err != nil || !config.Systemd {
+			return err
+		}
+		systemd, err = rootfs.SystemdImage(preparing, tools)
 		return err
 	})
 	group.Go(func() (err error) {
@@ -162,14 +165,25 @@ func prepare(ctx context.Context, tools *toolchain.Toolchain, config Config, dir
 	if err != nil {
 		return c, err
 	}
-	for _, file := range []string{root, programs} {
-		disk, err := guest.OpenDisk(file)
-		if err != nil {
-			return c, err
-		}
-		c.Disks = append(c.Disks, disk)
+	if c.Disks, err = openDisks(root, programs, systemd); err != nil {
+		return c, err
 	}
 	return c, guest.WriteInitrd(c.Initrd, c.Kernel, agent, node.Boot{Hostname: "rig", Env: config.Env}, nil)
+}
+
+// openDisks ignores empty paths.
+func openDisks(files ...string) (disks []guest.Disk, err error) {
+	for _, file := range files {
+		if file == "" {
+			continue
+		}
+		disk, err := guest.OpenDisk(file)
+		if err != nil {
+			return nil, err
+		}
+		disks = append(disks, disk)
+	}
+	return disks, nil
 }
 
 // packFiles writes the disk that the guest sees at network.BinDir.

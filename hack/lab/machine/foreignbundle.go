@@ -19,7 +19,7 @@ func UnpackProgramOf(ctx context.Context, dir cache.Dir, suite, name string, pro
 			return err
 		}
 		defer os.RemoveAll(tree)
-		if err := unpackFromSuite(ctx, suite, AMD64, tree, name); err != nil {
+		if err := UnpackFromSuite(ctx, suite, AMD64, tree, name); err != nil {
 			return err
 		}
 		libraries := filepath.Join(tree, "usr/lib", multiarchDir)
@@ -48,12 +48,18 @@ func UnpackProgramOf(ctx context.Context, dir cache.Dir, suite, name string, pro
 	return Bundle{Dir: root, program: filepath.Base(programs[0])}, nil
 }
 
-func unpackFromSuite(ctx context.Context, suite string, arch Architecture, tree string, names ...string) error {
-	options, err := privateSources(ctx, suite, arch, tree)
+// UnpackFromSuite extracts packages of any Debian suite into tree, with all their dependencies.
+func UnpackFromSuite(ctx context.Context, suite string, arch Architecture, tree string, names ...string) error {
+	download, err := os.MkdirTemp("", "lvs-lab-deb-")
 	if err != nil {
 		return err
 	}
-	options = append(options, "-o", "Dir::State::status="+filepath.Join(tree, "status"), "-o", "Dir::Cache::archives="+tree)
+	defer os.RemoveAll(download)
+	options, err := privateSources(ctx, suite, arch, download)
+	if err != nil {
+		return err
+	}
+	options = append(options, "-o", "Dir::State::status="+filepath.Join(download, "status"), "-o", "Dir::Cache::archives="+download)
 	if err := aptGet(ctx, "", append(options, "update")...); err != nil {
 		return err
 	}
@@ -61,7 +67,7 @@ func unpackFromSuite(ctx context.Context, suite string, arch Architecture, tree 
 	if err := aptGet(ctx, "", append(options, names...)...); err != nil {
 		return err
 	}
-	return unpackAll(ctx, tree, tree)
+	return unpackAll(ctx, download, tree)
 }
 
 // UnpackPackagesOf returns a cached directory with the files of packages of any Debian suite, without

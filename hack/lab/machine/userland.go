@@ -29,7 +29,7 @@ func GuestUserland(ctx context.Context, dir cache.Dir, progress io.Writer, needs
 	}
 	root, err := dir.Fill(ctx, "tree/arm64-"+cache.Key(names...), func(draft string) error {
 		fmt.Fprintln(progress, "downloading Debian's programs for", ARM64)
-		return unpackFromSuite(ctx, "bookworm", ARM64, draft, names...)
+		return UnpackFromSuite(ctx, "bookworm", ARM64, draft, names...)
 	})
 	return Userland(root), err
 }

@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -74,6 +75,9 @@ type Options struct {
 	File string
 	// Kubectl adds kubectl to network.BinDir.
 	Kubectl bool
+	// Systemd is a regular expression for the names of the tests that call BootSystemd or StartDHCP. A run
+	// that selects none of them does not download their packages.
+	Systemd string
 	// VirtualTime is that of rig.Config.
 	VirtualTime bool
 	// Native, if set, selects the native mode. It returns the files that appear in network.BinDir, by name.
@@ -113,10 +117,14 @@ func runInGuest(ctx context.Context, options Options) (code int, err error) {
 	if err := options.addFiles(ctx, files); err != nil {
 		return 0, err
 	}
+	systemd, err := options.needsSystemd(ctx)
+	if err != nil {
+		return 0, err
+	}
 	r, err := rig.Start(ctx, rig.Config{
 		Product: *product, Commands: []string{"director", "realserver", "manager"}, Tools: []string{"./hack/lab/responder"},
 		Files: files, Kernel: choice, MemoryMiB: 3072, CoarseTimers: true, VirtualTime: options.VirtualTime || *virtual,
-		Env: rig.EmulationEnv(), Progress: os.Stdout, Native: native,
+		Env: rig.EmulationEnv(), Progress: os.Stdout, Native: native, Systemd: systemd,
 	})
 	if err != nil {
 		return 0, err
@@ -157,6 +165,33 @@ func (o Options) addFiles(ctx context.Context, files map[string]string) (err err
 	}
 	files["kubectl"], err = filepath.EvalSymlinks(filepath.Join(assets, "kubectl"))
 	return err
+}
+
+// needsSystemd reports whether -test.run selects a test that matches o.Systemd.
+func (o Options) needsSystemd(ctx context.Context) (bool, error) {
+	if o.Systemd == "" || machine.GuestArchitecture() != machine.AMD64 {
+		return false, nil
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return false, err
+	}
+	names, err := machine.Run(ctx, "", self, "-test.list", o.Systemd)
+	if err != nil {
+		return false, fmt.Errorf("listing the tests: %w", err)
+	}
+	return selectsAny(flag.Lookup("test.run").Value.String(), strings.Fields(names)), nil
+}
+
+// selectsAny reports whether a pattern of -test.run can select one of the top-level tests. In doubt, it returns true.
+func selectsAny(pattern string, tests []string) bool {
+	topLevel, subtests, _ := strings.Cut(pattern, "/")
+	selected, err := regexp.Compile(topLevel)
+	// In "TestA/x|TestB", the alternative after the slash names another top-level test.
+	if err != nil || strings.Contains(subtests, "|") {
+		return true
+	}
+	return slices.ContainsFunc(tests, selected.MatchString)
 }
 
 // testBinary returns this program, built for the guest's architecture.

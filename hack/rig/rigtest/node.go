@@ -36,9 +36,16 @@ type Node struct {
 // for the director to become ready.
 func (r *Rig) AddDirector(t *testing.T) *Node {
 	t.Helper()
+	node := r.AddDirectorNode(t)
+	node.Director.Start(t)
+	return node
+}
+
+// AddDirectorNode is AddDirector without starting the director.
+func (r *Rig) AddDirectorNode(t *testing.T) *Node {
+	t.Helper()
 	node := r.AddNode(t, network.Director(len(r.Directors)+1), map[string]string{objects.DirectorLabel: "true"})
 	r.Directors = append(r.Directors, node)
-	node.Director.Start(t)
 	return node
 }
 
