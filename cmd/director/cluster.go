@@ -116,9 +116,10 @@ func (c *cluster) directorConfig(k *kernel.Client, log *slog.Logger) director.Co
 		Namespace: o.namespace,
 		Kernel:    kernelOf(k),
 		Network: director.Network{
-			Announcer:   announcerFactory(k),
-			FailStatic:  k.FailStatic(),
-			CorrectSync: staleflows.Run,
+			Announcer:     announcerFactory(k),
+			FailStatic:    k.FailStatic(),
+			RefusedRoutes: k.Delivery.Refusals,
+			CorrectSync:   staleflows.Run,
 			Hosts: hosts.Probes{
 				NewPinger:      func() hosts.Pinger { return &ping.Sockets{} },
 				TCP:            probe.TCP,

@@ -24,6 +24,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
@@ -69,6 +70,8 @@ type Network struct {
 	Firewall selfcheck.Firewall
 	// FailStatic lets the kernel answer ARP and NDP when no process does. Nil disables that.
 	FailStatic arming.Kernel
+	// RefusedRoutes is route.Delivery.Refusals. It may be nil.
+	RefusedRoutes func() []route.Refusal
 	// Ping is ping.Probe. Nil leaves directors and the owners of VIPs to ARP and NDP alone.
 	Ping func(ctx context.Context, index int, targets []netip.Addr) map[netip.Addr]bool
 	// Hosts probes the hosts of real servers. Its zero value leaves them to ARP and NDP alone.

@@ -145,17 +145,20 @@ func (s *session) applyPlacement(ctx context.Context, p *netstate.Placement, run
 	return nil
 }
 
-// updateFaults publishes the faults of the secondary networks.
+// updateFaults publishes the faults of the secondary networks and of the address families.
 func (s *session) updateFaults() {
 	view := s.env.View()
 	faults := uplink.Faults(view, s.director.peers.Snapshot().List, s.links.silence, s.director.Plans.Keys)
+	if refused := s.director.cfg.Network.RefusedRoutes; refused != nil {
+		faults = append(faults, uplink.FamilyFaults(refused())...)
+	}
 	if slices.Equal(faults, view.Faults) {
 		return
 	}
 	s.env.Update(func(v *state.View) { v.Faults = faults })
 	for _, fault := range faults {
 		if !slices.Contains(view.Faults, fault) {
-			s.director.cfg.Log.Warn("A secondary network has a problem", "network", fault.Network, "problem", fault.Message)
+			s.director.cfg.Log.Warn("A network has a problem", "network", fault.Network, "problem", fault.Message)
 		}
 	}
 	s.director.cfg.Changed(netstate.Key{})

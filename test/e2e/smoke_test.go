@@ -38,28 +38,37 @@ type smoke struct {
 // TestSmoke follows the README on real kubelets. CI runs it on hosts of any speed, so it asserts
 // recovery, but not how long that takes.
 func TestSmoke(t *testing.T) {
+	s := &smoke{suite: newLab(t, smokeNodes())}
+	s.step(t, "install", s.install)
+	s.step(t, "expose", s.expose)
+	s.step(t, "the active director loses power", s.cutPower)
+	s.step(t, "its node becomes NotReady", s.awaitNotReady)
+	s.step(t, "its node returns", s.restorePower)
+	s.step(t, "a Service declares its scheduler", s.declareScheduler)
+	s.step(t, "a change of the values file", s.changeValues)
+	s.step(t, "uninstall", s.uninstall)
+}
+
+func smokeNodes() cluster.Config {
 	nodes := cluster.Defaults(*labName)
 	nodes.Workers = 0
 	nodes.NodeGracePeriod = onNodes(50 * time.Second) // The default of Kubernetes.
-	s := &smoke{suite: newLab(t, nodes)}
-	step := func(name string, run func(*testing.T)) {
-		if !t.Run(name, run) {
-			s.dumpState(t)
-			s.dumpNodes(t)
-			t.FailNow()
-		}
+	return nodes
+}
+
+// step ends the test if it fails.
+func (s *smoke) step(t *testing.T, name string, run func(*testing.T)) {
+	t.Helper()
+	if !t.Run(name, run) {
+		s.dumpState(t)
+		s.dumpNodes(t)
+		t.FailNow()
 	}
-	step("install", s.install)
-	step("expose", s.expose)
-	step("the active director loses power", s.cutPower)
-	step("its node becomes NotReady", s.awaitNotReady)
-	step("its node returns", s.restorePower)
-	step("a Service declares its scheduler", s.declareScheduler)
-	step("a change of the values file", s.changeValues)
-	step("uninstall", func(t *testing.T) {
-		noError(t, s.deployment.Uninstall(t.Context()))
-		s.wantUninstalled(t)
-	})
+}
+
+func (s *smoke) uninstall(t *testing.T) {
+	noError(t, s.deployment.Uninstall(t.Context()))
+	s.wantUninstalled(t)
 }
 
 func (s *smoke) install(t *testing.T) {

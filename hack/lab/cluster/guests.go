@@ -100,6 +100,7 @@ func (l *Lab) bootNode(n Node, files guestFiles) error {
 	if files.Accelerator != guest.KVM {
 		config.Parameters = guest.CoarseTimers
 	}
+	config.Parameters += " " + l.config.KernelParameters[n.Name]
 	nice := 0
 	if !n.Director {
 		// One emulated CPU is not enough for the pods and the node's own services.

@@ -68,7 +68,8 @@ func (l *Lab) setup(n Node) [][]string {
 	commands := []string{
 		// kube-proxy sets the conntrack limits at startup, and exits if it cannot.
 		"modprobe nf_conntrack",
-		"sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.default.accept_dad=0 net.ipv6.conf.all.accept_dad=0",
+		"sysctl -qw net.ipv4.ip_forward=1",
+		"sysctl -qw net.ipv6.conf.default.accept_dad=0 net.ipv6.conf.all.accept_dad=0",
 	}
 	if n.Pods.onLAN() {
 		commands = append(commands, lanPodSettings()...)

@@ -74,6 +74,8 @@ type Config struct {
 	// NodeGracePeriod is how long a node may miss heartbeats before it becomes NotReady. The default
 	// is 30 s.
 	NodeGracePeriod time.Duration `json:"nodeGracePeriod,omitempty"`
+	// KernelParameters are added to the command line of a node's kernel, by the name of the node.
+	KernelParameters map[string]string `json:"kernelParameters,omitempty"`
 	// Slowdown applies to the nodes' clocks. The control plane and the external hosts keep real time.
 	Slowdown guest.Slowdown `json:"slowdown,omitempty"`
 	// MemoryMiB is each node's memory.

@@ -6,8 +6,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// Fault is a problem with a secondary network that has a VIP or gateway.
+// Fault is a problem with a secondary network that has a VIP or gateway, or with a whole address family.
 type Fault struct {
+	// Network has the length 0 for an address family.
 	Network netip.Prefix
 	Kind    FaultKind
 	Message string
@@ -49,5 +50,8 @@ func (v *View) FaultOf(vip netip.Addr) Fault {
 
 // Affects reports whether an address belongs on the faulty network, and not on a more specific one.
 func (f Fault) Affects(vip netip.Addr, p *netstate.Placement) bool {
+	if f.Network.Bits() == 0 {
+		return f.Network.Contains(vip)
+	}
 	return f.Network.Contains(vip) && !p.Pins(vip) && p.Connected.Of(vip).Address.Bits() <= f.Network.Bits()
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -32,6 +33,17 @@ func Faults(view *state.View, others []peers.Peer, silence func(link string) sta
 	return slices.DeleteFunc(faults, func(f state.Fault) bool {
 		return !slices.ContainsFunc(addresses, func(addr netip.Addr) bool { return f.Affects(addr, p) })
 	})
+}
+
+// FamilyFaults returns a fault for each address family in which the kernel refuses a route to a node.
+func FamilyFaults(refusals []route.Refusal) (faults []state.Fault) {
+	for _, refusal := range refusals {
+		faults = append(faults, state.Fault{
+			Network: netip.PrefixFrom(refusal.Node, 0).Masked(), Kind: state.Down,
+			Message: fmt.Sprintf("the kernel refuses the route to node %s: %s", refusal.Node, refusal.Cause),
+		})
+	}
+	return faults
 }
 
 func diagnose(link state.Link, network netstate.Network, lost bool, silence state.FaultKind) (state.FaultKind, string) {

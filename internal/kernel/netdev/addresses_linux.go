@@ -20,6 +20,15 @@ import (
 // ForeverLifetime is INFINITY_LIFE_TIME in net/addrconf.h.
 const ForeverLifetime = math.MaxUint32
 
+// ErrIPv6Disabled means that the node cannot have an IPv6 address or route.
+var ErrIPv6Disabled = errors.New("IPv6 is disabled by the sysctl disable_ipv6 or the boot parameter ipv6.disable")
+
+// LacksIPv6 reports whether an error is the kernel's answer to a change of an IPv6 address or route while
+// IPv6 is disabled: EACCES for a device, and the others for the whole kernel.
+func LacksIPv6(err error) bool {
+	return netns.IsErrno(err, unix.EACCES, unix.EOPNOTSUPP, unix.EAFNOSUPPORT)
+}
+
 // ApplyAddress adds, edits or deletes a VIP and its local route. It is idempotent.
 func (l *Links) ApplyAddress(ctx context.Context, op netstate.AddressChange) error {
 	l.convertMu.RLock()
@@ -55,6 +64,9 @@ func (l *Links) applyAddress(op netstate.AddressChange) error {
 		return l.ns.Route.NeighSet(proxyEntry(link, op.Entry.Addr))
 	}
 	err = l.ns.Route.AddrAdd(link, vipAddress(op.Entry))
+	if op.Entry.Addr.Is6() && LacksIPv6(err) {
+		return ErrIPv6Disabled
+	}
 	if err != nil && !errors.Is(err, unix.EEXIST) {
 		return err
 	}
@@ -91,7 +103,11 @@ func HostNet(addr netip.Addr) *net.IPNet {
 func (l *Links) deleteAddress(link netlink.Link, addr netip.Addr) error {
 	foreign := l.foreign.find(link.Attrs().Index, addr)
 	if !foreign.IsSingleIP() {
-		if err := ignoring(unix.EADDRNOTAVAIL, l.ns.Route.AddrDel(link, &netlink.Addr{IPNet: HostNet(addr)})); err != nil {
+		err := ignoring(unix.EADDRNOTAVAIL, l.ns.Route.AddrDel(link, &netlink.Addr{IPNet: HostNet(addr)}))
+		if addr.Is6() && LacksIPv6(err) {
+			return nil
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -245,7 +261,7 @@ func (l *Links) hasIPv6(link netlink.Link, addr netip.Addr) (bool, error) {
 	req.AddData(msg)
 	req.AddData(nl.NewRtAttr(unix.IFA_ADDRESS, addr.AsSlice()))
 	_, err := l.ns.Execute(req, unix.NETLINK_ROUTE, unix.RTM_NEWADDR, l.ns.Timeout)
-	if errors.Is(err, unix.EADDRNOTAVAIL) {
+	if errors.Is(err, unix.EADDRNOTAVAIL) || LacksIPv6(err) {
 		return false, nil
 	}
 	if err != nil {

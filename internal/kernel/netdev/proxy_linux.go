@@ -50,7 +50,7 @@ func (l *Links) hasProxy(link netlink.Link, addr netip.Addr) (bool, error) {
 	req.AddData(nl.NewRtAttr(unix.NDA_DST, addr.AsSlice()))
 	_, err := l.ns.Execute(req, unix.NETLINK_ROUTE, unix.RTM_NEWNEIGH, l.ns.Timeout)
 	switch {
-	case err == nil, errors.Is(err, unix.ENOENT):
+	case err == nil, netns.IsErrno(err, unix.ENOENT, unix.EAFNOSUPPORT):
 		return err == nil, nil
 	case errors.Is(err, unix.EOPNOTSUPP):
 		all, err := l.listProxies()

@@ -77,8 +77,7 @@ func (l *Links) convertScopes(ctx context.Context) error {
 	// The kernel lists a leftover stand-in before the global addresses, so there is never a second one.
 	for _, a := range all {
 		prefix := prefixOf(a)
-		// An address with a peer is the stand-in of an interrupted conversion.
-		if !prefix.Addr().Is4() || !prefix.IsSingleIP() || a.Scope == hiddenScope && a.Peer == nil {
+		if !prefix.Addr().Is4() || !prefix.IsSingleIP() || isHidden(a) {
 			continue
 		}
 		if err := ctx.Err(); err != nil {
@@ -91,20 +90,43 @@ func (l *Links) convertScopes(ctx context.Context) error {
 	return nil
 }
 
+// AddHidden gives a link an IPv4 address that no program takes for the node's. With global scope,
+// systemd-resolved would return it for the node's name. An existing address keeps its scope.
+func (l *Links) AddHidden(link netlink.Link, addr netip.Addr) error {
+	return l.ns.Route.AddrReplace(link, hiddenAddress(addr))
+}
+
+// Hide converts a global address of an earlier version to the form of AddHidden, if the link has it.
+// It dumps the addresses of all links.
+func (l *Links) Hide(ctx context.Context, link netlink.Link, addr netip.Addr) error {
+	all, err := l.ListAddresses(ctx, link)
+	outdated := func(a netlink.Addr) bool { return prefixOf(a).Addr() == addr && !isHidden(a) }
+	if err != nil || !slices.ContainsFunc(all, outdated) {
+		return err
+	}
+	return l.convertScope(link, addr)
+}
+
+func hiddenAddress(addr netip.Addr) *netlink.Addr {
+	return &netlink.Addr{IPNet: HostNet(addr), Scope: hiddenScope}
+}
+
+// isHidden is false for an address with a peer, which is the stand-in of an interrupted conversion.
+func isHidden(a netlink.Addr) bool { return a.Scope == hiddenScope && a.Peer == nil }
+
 // convertScope replaces an address, because the kernel cannot change its scope. A stand-in keeps the
 // local route in place meanwhile (fib_del_ifaddr in fib_frontend.c).
 func (l *Links) convertScope(link netlink.Link, addr netip.Addr) error {
-	k := netstate.AddressKey{Link: link.Attrs().Name, Addr: addr}
-	standIn := vipAddress(k)
+	standIn := hiddenAddress(addr)
 	standIn.Peer = HostNet(standInPeer)
 	standIn.Flags |= unix.IFA_F_NOPREFIXROUTE
 	if err := ignoring(unix.EEXIST, l.ns.Route.AddrAdd(link, standIn)); err != nil {
 		return err
 	}
-	if err := ignoring(unix.EADDRNOTAVAIL, l.ns.Route.AddrDel(link, vipAddress(k))); err != nil {
+	if err := ignoring(unix.EADDRNOTAVAIL, l.ns.Route.AddrDel(link, hiddenAddress(addr))); err != nil {
 		return err
 	}
-	if err := l.ns.Route.AddrAdd(link, vipAddress(k)); err != nil {
+	if err := l.ns.Route.AddrAdd(link, hiddenAddress(addr)); err != nil {
 		return err
 	}
 	return l.ns.Route.AddrDel(link, standIn)

@@ -2,46 +2,23 @@ package route
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"net"
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/racks"
 )
-
-// The veth pair to the node's own pods is created with fixed MAC addresses. Otherwise udev would
-// replace them, which would invalidate the neighbor entry.
-var (
-	ownPodsLinkMAC = net.HardwareAddr{0x02, 0x4c, 0x56, 0x53, 0, 0}
-	ownPodsEndMAC  = net.HardwareAddr{0x02, 0x4c, 0x56, 0x53, 0, 1}
-)
-
-// Routes through netstate.OwnPodsLink need a gateway, and the reverse path filter needs an address
-// on the peer.
-var (
-	ownPodsGateway = map[bool]netip.Addr{true: netstate.OwnPodsGateway4, false: netstate.OwnPodsGateway6}
-	ownPodsAddress = netip.MustParseAddr("169.254.78.1")
-)
-
-// ownPodsMTU is the maximum of a veth pair. IPVS drops packets that exceed it, so it must not be lower
-// than that of any interface on which clients' packets arrive.
-const ownPodsMTU = 65535
-
-var moduleVeth = kmod.Missing{Name: "veth", Feature: "the method Node: the director is not ready while a VirtualServer uses it"}
 
 // Delivery maintains a director's routes from delivery addresses to nodes: see
 // netstate.DeliveryAddress. It is safe for concurrent use.
@@ -57,6 +34,10 @@ type Delivery struct {
 	nodes     map[netip.Addr]netip.Addr
 	// complete is set by SetNodes. The routes of an earlier process stay until then.
 	complete bool
+	// converted is set once ownPodsAddress cannot have the scope that earlier versions gave it.
+	converted bool
+	// refusals are those of the last Repair.
+	refusals atomic.Pointer[[]Refusal]
 }
 
 // NewDelivery returns a Delivery that changes nothing until it has both an uplink and nodes.
@@ -97,33 +78,38 @@ func (d *Delivery) AddNodes(ctx context.Context, nodes map[netip.Addr]netip.Addr
 	return nil
 }
 
-// Repair reconciles the routes and the veth pair that leads to the node's own pods.
+// Repair reconciles the routes and the veth pair that leads to the node's own pods. A route that
+// the kernel refuses is no error, so that it cannot stop the other family: see Refusals.
 func (d *Delivery) Repair(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	nodes := d.nodes
-	uplink := d.uplink
-	secondary := d.secondary
-	if nodes == nil || uplink == "" {
+	return d.repair(ctx)
+}
+
+// repair requires mu.
+func (d *Delivery) repair(ctx context.Context) error {
+	if d.nodes == nil || d.uplink == "" {
 		return nil
 	}
 	if err := d.updateTunnels(); err != nil {
 		return err
 	}
 	have, err := d.deliveryRoutes()
-	if err != nil || len(nodes)+len(have) == 0 {
+	if err != nil {
 		return err
 	}
-	if len(nodes) > 0 {
-		if err := d.addRoutes(ctx, uplink, secondary, nodes, have); err != nil {
+	var refusals []Refusal
+	if len(d.nodes) > 0 {
+		if refusals, err = d.addRoutes(ctx, have); err != nil {
 			return err
 		}
 	}
+	d.refusals.Store(&refusals)
 	for to, route := range have {
-		if _, stays := nodes[to]; stays || !d.complete {
+		if _, stays := d.nodes[to]; stays || !d.complete {
 			continue
 		}
 		if err := d.ns.Route.RouteDel(&route); err != nil && !netns.IsErrno(err, unix.ESRCH) {
@@ -141,52 +127,70 @@ func (d *Delivery) updateTunnels() error {
 	return tunnels.Set(d.nodes, d.complete)
 }
 
-// addRoutes adds or corrects the routes that differ from have.
-func (d *Delivery) addRoutes(ctx context.Context, uplink string, secondary []string, nodes map[netip.Addr]netip.Addr, have map[netip.Addr]netlink.Route) error {
-	link, err := d.links.ByName(uplink)
+// addRoutes adds or corrects the routes that differ from have. A route that the kernel refuses does not
+// keep the others from being added. It returns the first refusal of each family.
+func (d *Delivery) addRoutes(ctx context.Context, have map[netip.Addr]netlink.Route) (refusals []Refusal, _ error) {
+	uplink, err := d.links.ByName(d.uplink)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	own, err := d.prepareOwnPods(ctx)
 	if err != nil {
-		return fmt.Errorf("preparing %s: %w", netstate.OwnPodsLink, err)
+		return nil, fmt.Errorf("preparing %s: %w", netstate.OwnPodsLink, err)
 	}
 	if err := d.addUnreachable(); err != nil {
+		return nil, err
+	}
+	via := exits{uplink: uplink.Attrs().Index, ownPods: own, find: d.links.CachingFinder()}
+	for _, to := range slices.SortedFunc(maps.Keys(d.nodes), netip.Addr.Compare) {
+		node := d.nodes[to]
+		err := d.addRoute(to, node, via, have[to])
+		if err != nil && !isRefusal(err) {
+			return nil, fmt.Errorf("adding the route to %s: %w", node, err)
+		}
+		sameFamily := func(r Refusal) bool { return r.Node.Is4() == node.Is4() }
+		if err != nil && !slices.ContainsFunc(refusals, sameFamily) {
+			refusals = append(refusals, Refusal{Node: node, Cause: causeOf(err, node, d.uplink)})
+		}
+	}
+	return refusals, nil
+}
+
+// exits are the interfaces through which a route can lead. uplink and ownPods are indexes.
+type exits struct {
+	uplink, ownPods int
+	find            netdev.Finder
+}
+
+// addRoute routes a delivery address to its node, unless the existing route does.
+func (d *Delivery) addRoute(to, node netip.Addr, via exits, existing netlink.Route) error {
+	desired := &netlink.Route{
+		Dst: netdev.HostNet(to), Gw: node.AsSlice(), LinkIndex: via.uplink, Flags: int(netlink.FLAG_ONLINK),
+		// systemd-networkd deletes routes of any other protocol.
+		Protocol: unix.RTPROT_KERNEL, Table: unix.RT_TABLE_MAIN,
+	}
+	switch reach, err := lookUp(d.ns, node); {
+	case err != nil:
 		return err
-	}
-	find := d.links.CachingFinder()
-	for to, via := range nodes {
-		desired := &netlink.Route{
-			Dst: netdev.HostNet(to), Gw: via.AsSlice(), LinkIndex: link.Attrs().Index, Flags: int(netlink.FLAG_ONLINK),
-			// systemd-networkd deletes routes of any other protocol.
-			Protocol: unix.RTPROT_KERNEL, Table: unix.RT_TABLE_MAIN,
-		}
-		switch reach, err := lookUp(d.ns, via); {
-		case err != nil:
+	case reach.Local:
+		desired.Gw, desired.LinkIndex = ownPodsGateway[node.Is4()].AsSlice(), via.ownPods
+	case !reach.Gateway.IsValid() && slices.Contains(d.secondary, reach.Link):
+		other, err := via.find(reach.Link)
+		if err != nil {
 			return err
-		case reach.Local:
-			desired.Gw, desired.LinkIndex = ownPodsGateway[via.Is4()].AsSlice(), own
-		case !reach.Gateway.IsValid() && slices.Contains(secondary, reach.Link):
-			other, err := find(reach.Link)
-			if err != nil {
-				return err
-			}
-			desired.LinkIndex = other.Attrs().Index
-		case d.racks && (reach.Gateway.IsValid() || reach.Link != uplink):
-			// The route only gives IPVS a source and an MTU. The packet is routed again with the node's address.
-			desired.Gw = nil
-			desired.Flags = 0
-		case !d.racks && to != netstate.DeliveryAddress(via):
-			continue // The secondary interface is down, and IPv6 may reject its neighbors on the primary.
 		}
-		if before, ok := have[to]; ok && before.LinkIndex == desired.LinkIndex && before.Gw.Equal(desired.Gw) {
-			continue
-		}
-		if err := d.ns.Route.RouteReplace(desired); err != nil {
-			return fmt.Errorf("adding the route to %s: %w", via, err)
-		}
+		desired.LinkIndex = other.Attrs().Index
+	case d.racks && (reach.Gateway.IsValid() || reach.Link != d.uplink):
+		// The route only gives IPVS a source and an MTU. The packet is routed again with the node's address.
+		desired.Gw = nil
+		desired.Flags = 0
+	case !d.racks && to != netstate.DeliveryAddress(node):
+		return nil // The secondary interface is down, and IPv6 may reject its neighbors on the primary.
 	}
-	return nil
+	if existing.LinkIndex == desired.LinkIndex && existing.Gw.Equal(desired.Gw) {
+		return nil
+	}
+	return d.ns.Route.RouteReplace(desired)
 }
 
 func (d *Delivery) deliveryRoutes() (map[netip.Addr]netlink.Route, error) {
@@ -234,66 +238,18 @@ func unreachableRoute(network netip.Prefix) *netlink.Route {
 	}
 }
 
-// prepareOwnPods creates the veth pair and returns the index of its sending end.
-func (d *Delivery) prepareOwnPods(ctx context.Context) (int, error) {
-	attrs := netlink.NewLinkAttrs()
-	attrs.Name, attrs.HardwareAddr = netstate.OwnPodsLink, ownPodsLinkMAC
-	err := d.links.Add(&netlink.Veth{LinkAttrs: attrs, PeerName: netstate.OwnPodsEnd, PeerHardwareAddr: ownPodsEndMAC}, moduleVeth)
-	if err != nil {
-		return 0, err
-	}
-	link, err := d.links.ByName(netstate.OwnPodsLink)
-	if err != nil {
-		return 0, err
-	}
-	end, err := d.links.ByName(netstate.OwnPodsEnd)
-	if err != nil {
-		return 0, err
-	}
-	if err := d.applySettings(ctx, nil); err != nil {
-		return 0, err
-	}
-	if err := d.ns.Route.AddrReplace(end, &netlink.Addr{IPNet: netdev.HostNet(ownPodsAddress)}); err != nil {
-		return 0, err
-	}
-	for _, l := range []netlink.Link{link, end} {
-		if err := errors.Join(d.ns.Route.LinkSetMTU(l, ownPodsMTU), d.ns.Route.LinkSetUp(l)); err != nil {
-			return 0, err
-		}
-	}
-	for is4, gateway := range ownPodsGateway {
-		// Use the current MAC address, in case something has changed it.
-		err := d.ns.Route.NeighSet(&netlink.Neigh{
-			LinkIndex: link.Attrs().Index, Family: netdev.Family(gateway), State: netlink.NUD_PERMANENT,
-			IP: gateway.AsSlice(), HardwareAddr: end.Attrs().HardwareAddr,
-		})
-		if err != nil && (is4 || !netns.IsErrno(err, unix.EAFNOSUPPORT, unix.EOPNOTSUPP)) {
-			return 0, err
-		}
-	}
-	return link.Attrs().Index, nil
-}
-
-// RepairSettings restores the sysctls of the veth pair, and passes each changed one to repaired.
+// RepairSettings restores the sysctls of the veth pair, and passes each changed one to repaired. It also
+// retries refused routes, because no event reports that IPv6 has been enabled.
 func (d *Delivery) RepairSettings(ctx context.Context, repaired func(what string)) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.nodes) == 0 {
 		return nil
 	}
-	return d.applySettings(ctx, repaired)
-}
-
-func (d *Delivery) applySettings(ctx context.Context, repaired func(string)) error {
-	s := sysctl.Tree{Root: d.ns.Sysctls, OnSet: repaired}
-	return d.ns.Run(ctx, func() error {
-		for name, value := range map[string]string{"accept_local": "1", "rp_filter": "2", "forwarding": "1"} {
-			if err := s.Set(sysctl.ConfPath(netstate.OwnPodsEnd, name), value); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return err
-			}
-		}
-		return nil
-	})
+	if err := d.applySettings(ctx, repaired); err != nil || len(d.Refusals()) == 0 {
+		return err
+	}
+	return d.repair(ctx)
 }
 
 // Needs reports whether the object of a change that AffectsDelivery must exist.
@@ -315,6 +271,7 @@ func (d *Delivery) Remove() error {
 	d.nodes = nil
 	d.complete = false
 	d.racks = false
+	d.refusals.Store(nil)
 	if err := d.updateTunnels(); err != nil {
 		return err
 	}

@@ -105,9 +105,9 @@ func lookUp(ns *netns.Namespace, addr netip.Addr) (Reach, error) {
 }
 
 // isNoRoute matches the errors for a missing, unreachable, prohibited or blackhole route
-// (fib_props in net/ipv4/fib_semantics.c).
+// (fib_props in net/ipv4/fib_semantics.c), and for a kernel without IPv6.
 func isNoRoute(err error) bool {
-	return netns.IsErrno(err, unix.ENETUNREACH, unix.EHOSTUNREACH, unix.EACCES, unix.EINVAL)
+	return netns.IsErrno(err, unix.ENETUNREACH, unix.EHOSTUNREACH, unix.EACCES, unix.EINVAL, unix.EOPNOTSUPP)
 }
 
 // gatewayOf returns the next hop of a route, of either family, or the zero Addr.

@@ -214,7 +214,7 @@ func (e *TunnelEnd) open(ctx context.Context, kind tunnelKind, device netlink.Li
 		if err := e.ns.Run(ctx, func() error { return e.sysctls.LoosenRPFilter(name) }); err != nil {
 			return err
 		}
-		if err := e.ensureAddress(device); err != nil {
+		if err := e.ensureAddress(ctx, device); err != nil {
 			return err
 		}
 	}
@@ -254,15 +254,22 @@ func (e *TunnelEnd) restore(ctx context.Context, kind tunnelKind) error {
 }
 
 // ensureAddress gives a device an address if it has none.
-func (e *TunnelEnd) ensureAddress(device netlink.Link) error {
+func (e *TunnelEnd) ensureAddress(ctx context.Context, device netlink.Link) error {
 	addresses, err := e.ns.Route.AddrList(device, netlink.FAMILY_V4)
-	if err != nil || len(addresses) > 0 {
+	if err != nil {
 		return err
+	}
+	isOurs := func(a netlink.Addr) bool { return netdev.FromIP(a.IP.To4()) == tunnelAddress }
+	if slices.ContainsFunc(addresses, isOurs) {
+		return e.links.Hide(ctx, device, tunnelAddress)
+	}
+	if len(addresses) > 0 {
+		return nil
 	}
 	if err := e.sysctls.Record.Add(addressPrefix+device.Attrs().Name, "", tunnelAddress.String()); err != nil {
 		return err
 	}
-	return e.ns.Route.AddrReplace(device, &netlink.Addr{IPNet: netdev.HostNet(tunnelAddress)})
+	return e.links.AddHidden(device, tunnelAddress)
 }
 
 // restoreDevice undoes open.

@@ -127,6 +127,25 @@ func (s Tree) PrepareProxyNDP(link string) (bool, error) {
 	return true, s.Set(confPath6(link, "proxy_ndp"), "1")
 }
 
+// InheritIPv6 enables IPv6 on the operator's own devices if an announcement interface has it. New devices
+// take the setting "default", which hardened hosts disable. It skips devices that do not exist.
+func (s Tree) InheritIPv6(uplinks []string, devices ...string) error {
+	hasIPv6 := func(link string) bool {
+		disabled, _ := s.Read(confPath6(link, "disable_ipv6"))
+		return disabled == "0"
+	}
+	if !slices.ContainsFunc(uplinks, hasIPv6) {
+		return nil
+	}
+	s.Record = nil
+	for _, device := range devices {
+		if err := s.Set(confPath6(device, "disable_ipv6"), "0"); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
 // RevertLink restores the settings that PrepareLinks changes on an interface.
 func (s Tree) RevertLink(link string) error {
 	return s.Revert(ConfPath(link, "accept_local"), ConfPath(link, "rp_filter"))
