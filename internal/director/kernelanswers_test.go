@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -38,4 +40,26 @@ func TestEndOfKernelAnswersIsReportedImmediately(t *testing.T) {
 			t.Errorf("kernel answers before: %t, after: %t, with %d status changes", answered, answers, p.changes()-before)
 		}
 	})
+}
+
+func TestCopyNeedsCarrierAndTheNodesAddress(t *testing.T) {
+	for name, lose := range map[string]func(*netdev.Link){
+		"carrier": func(l *netdev.Link) { l.Running = false },
+		"address": func(l *netdev.Link) { l.Addresses = nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := active(t, &fakeLeases{}, t.TempDir())
+				intact, _ := p.node.Link(t.Context(), "eth0")
+				broken := intact
+				lose(&broken)
+				p.node.linkUpdates <- broken
+				advance(time.Second)
+				expect(t, p.node.fake, plantest.Plan(vip1, rs1, rs2).State)
+				p.node.linkUpdates <- intact
+				advance(5 * time.Second)
+				expect(t, p.node.fake, answering(plantest.Plan(vip1, rs1, rs2).State))
+			})
+		})
+	}
 }

@@ -183,9 +183,7 @@ func (s *session) syncLoop(ctx context.Context, evaluated wakeup.Signal) {
 	)
 	for evaluated.Await(ctx) {
 		s.director.Urgent.Wait(ctx)
-		if answers := arppolicy.KernelAnswers(s.env.View(), s.peerSet()); answers.Decided != 0 {
-			worker.SetAnswers(answers)
-		}
+		worker.SetAnswers(arppolicy.KernelAnswers(s.env.View(), s.peerSet()))
 		worker.SetDirectorsKnown(directors.Sync(ctx))
 		if s.director.cfg.Gossip != nil {
 			s.health.Sync()

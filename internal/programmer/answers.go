@@ -22,6 +22,23 @@ type KernelAnswers struct {
 	// Link is the primary interface. Placement, if not nil, selects another for some VIPs.
 	Link      string
 	Placement *netstate.Placement
+	// Unconfigured get no VIP, whether or not its group is decided.
+	Unconfigured []LinkFamily
+}
+
+// LinkFamily is one address family of an interface.
+type LinkFamily struct {
+	Link string
+	Is4  bool
+}
+
+func (a KernelAnswers) equal(b KernelAnswers) bool {
+	sameGroups := a.Groups == b.Groups && a.Decided == b.Decided && a.On == b.On
+	return sameGroups && a.Link == b.Link && a.Placement == b.Placement && slices.Equal(a.Unconfigured, b.Unconfigured)
+}
+
+func (a KernelAnswers) permits(link string, vip netip.Addr) bool {
+	return !slices.Contains(a.Unconfigured, LinkFamily{link, vip.Is4()})
 }
 
 // linkOf returns the interface on which the kernel must answer for a VIP, or "".
@@ -29,6 +46,14 @@ func (a KernelAnswers) linkOf(vip netip.Addr) string {
 	if !a.On.Has(election.GroupOf(vip, a.Groups)) {
 		return ""
 	}
+	if link := a.placed(vip); a.permits(link, vip) {
+		return link
+	}
+	return ""
+}
+
+// placed returns the announcement interface of a VIP, or "" if the VIP cannot be added to it.
+func (a KernelAnswers) placed(vip netip.Addr) string {
 	if a.Placement == nil {
 		return a.Link
 	}
@@ -93,7 +118,7 @@ func (a KernelAnswers) addTo(want, have netstate.State) netstate.State {
 	for address, value := range have.Addresses {
 		_, stays := want.Addresses[netstate.AddressKey{Link: netstate.DummyLink, Addr: address.Addr}]
 		decided := a.Decided.Has(election.GroupOf(address.Addr, a.Groups))
-		if !decided && stays && address.Link != netstate.DummyLink {
+		if !decided && stays && address.Link != netstate.DummyLink && a.permits(address.Link, address.Addr) {
 			addresses[address] = value
 		}
 	}

@@ -276,7 +276,7 @@ func (w *Worker) SetAnswers(answers KernelAnswers) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	answers = answers.merge(w.settings.answers)
-	if answers == w.settings.answers {
+	if answers.equal(w.settings.answers) {
 		return
 	}
 	w.settings.answers = answers

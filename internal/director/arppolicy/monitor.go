@@ -7,6 +7,7 @@ package arppolicy
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -170,7 +171,7 @@ func consume(ctx context.Context, claims <-chan announce.Claim, handle func(anno
 // for the node's addresses, or if a range is only for BGP.
 func KernelAnswers(view *state.View, set peers.Set) programmer.KernelAnswers {
 	alone, link := len(set.Electorate()) == 0, view.Primary().Name
-	answers := programmer.KernelAnswers{Groups: len(view.Groups)}
+	answers := programmer.KernelAnswers{Groups: len(view.Groups), Unconfigured: unconfigured(view.Links)}
 	for number, g := range view.Groups {
 		switch reason := g.Decision.Reason; {
 		case view.Host.Facts.AdoptsAddresses(), view.Pool.BGP.RestrictsL2(),
@@ -184,4 +185,19 @@ func KernelAnswers(view *state.View, set peers.Set) programmer.KernelAnswers {
 		}
 	}
 	return answers
+}
+
+// unconfigured lists the interfaces without carrier, and their families without an address. A VIP would become
+// the first address there. NetworkManager would also take it for another program's configuration, and never
+// restore its own.
+func unconfigured(links []state.Link) (all []programmer.LinkFamily) {
+	for _, link := range links {
+		for _, is4 := range []bool{true, false} {
+			hasAddress := slices.ContainsFunc(link.Addresses, func(p netip.Prefix) bool { return p.Addr().Is4() == is4 })
+			if link.Observed && (!link.Running || !hasAddress) {
+				all = append(all, programmer.LinkFamily{Link: link.Interface, Is4: is4})
+			}
+		}
+	}
+	return all
 }
