@@ -37,7 +37,7 @@ FROM ?= 00d803c
 # The oldest version that supports Services of type LoadBalancer.
 SERVICES_FROM ?= 0305ef6
 # The last released version, to which a rollback returns.
-ROLLBACK_TO ?= 08f17e4d
+ROLLBACK_TO ?= 130f3478
 
 E2E = $(GO) test -tags e2e -count=1 -parallel 3
 # Parts can run at the same time, each in a lab with a name of its own.
@@ -215,6 +215,7 @@ e2e-kube-proxy:
 	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -compared-pods routed
 	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -compared-pods bridge
 e2e-rest: test-smoke
+	$(E2E) -timeout 30m -v -run TestWithoutIPv6 ./test/e2e -args $(LAB_FLAGS) -product '$(PRODUCT)'
 	$(E2E) -timeout 60m -run TestE2E -skip 'TestE2E/($(PART_network)|$(PART_pods)|$(PART_routed))' ./test/e2e -args $(LAB_FLAGS) -all -pods bridge
 e2e-tutorials:
 	$(E2E) -timeout 60m -v -run 'TestTutorial$(RUN)' ./test/e2e -args $(LAB_FLAGS) -tutorials

@@ -77,9 +77,8 @@ func (s *session) measure() {
 	m := s.director.metrics
 	view := s.env.View()
 	relaying := s.relay.Groups()
-	_, _, _, answering := s.director.Plans.Worker.Store.Counts()
 	m.vips.Set(float64(s.vips.Len()))
-	m.kernelAnswers.Set(gaugeValue(answering))
+	m.kernelAnswers.Set(gaugeValue(s.kernelAnswers()))
 	m.quorumsLost.Set(float64(s.director.Plans.Worker.Store.QuorumsLost()))
 	m.failing.Set(float64(s.director.Plans.Health.Failing()))
 	m.isolated.Set(gaugeValue(view.Any(func(g *state.Group) bool { return g.Decision.Isolated })))

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/advertise"
-	"github.com/lvs-operator/lvs-operator/internal/director/arppolicy"
+	"github.com/lvs-operator/lvs-operator/internal/director/arming"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
 	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/peerhealth"
@@ -183,7 +183,7 @@ func (s *session) syncLoop(ctx context.Context, evaluated wakeup.Signal) {
 	)
 	for evaluated.Await(ctx) {
 		s.director.Urgent.Wait(ctx)
-		worker.SetAnswers(arppolicy.KernelAnswers(s.env.View(), s.peerSet()))
+		worker.SetAnswers(arming.Copies(s.env.View(), s.peerSet(), s.failStatic()))
 		worker.SetDirectorsKnown(directors.Sync(ctx))
 		if s.director.cfg.Gossip != nil {
 			s.health.Sync()
@@ -196,7 +196,8 @@ func (s *session) syncLoop(ctx context.Context, evaluated wakeup.Signal) {
 		s.connSync.Recheck()
 		// The worker notifies only about individual VIPs, so the director's status is updated here. A
 		// new peer waits for it to show that this kernel has stopped answering ARP and NDP.
-		if vips, _, _, answering := worker.Store.Counts(); vips != lastVIPs || answering != lastAnswering {
+		vips, _, _, _ := worker.Store.Counts()
+		if answering := s.kernelAnswers(); vips != lastVIPs || answering != lastAnswering {
 			lastVIPs, lastAnswering = vips, answering
 			s.director.cfg.Changed(netstate.Key{})
 		}

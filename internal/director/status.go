@@ -26,7 +26,7 @@ var processStart = time.Now()
 
 // Status returns the director's current status, apart from the gateways, which depend on the planner.
 func (d *Director) Status() conditions.DirectorOutcome {
-	vips, services, destinations, kernelAnswers := d.Plans.Worker.Store.Counts()
+	vips, services, destinations, hasCopies := d.Plans.Worker.Store.Counts()
 	status := conditions.DirectorOutcome{
 		Version:      version.Get(),
 		TotalGroups:  1,
@@ -49,7 +49,7 @@ func (d *Director) Status() conditions.DirectorOutcome {
 			status.KubeProxyMode = v1alpha1.KubeProxyIPVS
 		}
 	}
-	if kernelAnswers {
+	if hasCopies {
 		status.Answering = conditions.AnsweringAlone
 	}
 	return status
@@ -116,16 +116,7 @@ func (s *session) describeRoles(view *state.View, status *conditions.DirectorOut
 			status.Groups = append(status.Groups, v1alpha1.GroupStatus{Group: int32(number), Epoch: g.Decision.Epoch, Since: report.Time(g.Since)})
 		}
 	}
-	switch {
-	case len(status.Groups) == 0:
-		status.Answering = conditions.AnsweringStandby
-	case view.Host.Facts.AdoptsAddresses():
-		status.Answering = conditions.AnsweringUnsafe
-	case view.Pool.BGP.RestrictsL2():
-		status.Answering = conditions.AnsweringRestricted
-	default:
-		status.Answering = conditions.AnsweringPeer
-	}
+	status.Answering = s.answering(view, len(status.Groups) > 0)
 	status.Takeover = conditions.Takeover(s.elections.Outlook.Current())
 	status.TotalGroups = int32(max(len(view.Groups), 1))
 	report.AddTransitions(status, s.elections.Transitions())

@@ -110,3 +110,45 @@ func TestFailStaticAnswersRepeatedRequests(t *testing.T) {
 		}
 	}
 }
+
+func TestLoneKernelAnswersFirstRequests(t *testing.T) {
+	for from, vip := range map[string]string{"192.0.2.10": "192.0.2.200", "2001:db8::10": "2001:db8::12:3456"} {
+		network := netlab.NewNetwork(t)
+		director := network.Host()
+		r := newRequester(t, network.Host(), netip.MustParseAddr(from), netip.MustParseAddr(vip))
+		tables, vips := open(t, director).FailStatic(), []netip.Addr{r.vip}
+		s := failstatic.Settings{Interface: "eth0", Index: director.Link("eth0").Attrs().Index, MAC: ethernet.MAC(director.MAC("eth0"))}
+		s.Directors = []ethernet.MAC{r.mac} // The node of a dead director is a client.
+		request, reply := ethernet.Directed(r.mac, r.from, r.vip, ethernet.MAC{}), r.reply(s.MAC, 0)
+
+		r.must(tables.Install(s))
+		r.must(tables.Arm("eth0", vips, time.Millisecond))
+		r.must(tables.SetLone("eth0", vips, nil))
+		if got, err := tables.Lone("eth0"); err != nil || !slices.Equal(got, vips) {
+			t.Errorf("Lone = %v, %v, want %v", got, err, vips)
+		}
+		r.want("a first request", request, reply)
+		for _, announcement := range ethernet.Gratuitous(r.mac, r.vip) {
+			r.want("a stray announcement", announcement)
+		}
+		r.want("a request after a stray announcement", request, reply)
+
+		r.want("a successor's announcement", ethernet.GratuitousTo(s.MAC, r.mac, r.vip, 0))
+		r.must(tables.Arm("eth0", vips, time.Hour))
+		s.Directors = nil
+		r.must(tables.Install(s))
+		r.want("a request that the successor would answer", request)
+		r.want("a repeated request", request, reply)
+
+		other := newRequester(t, network.Host(), r.from.Next(), r.vip.Next())
+		vips = []netip.Addr{other.vip}
+		request, reply = ethernet.Directed(other.mac, other.from, other.vip, s.MAC), other.reply(s.MAC, 0)
+		r.must(tables.SetLone("eth0", vips, nil))
+		other.want("a director's probe", ethernet.Request(other.mac, other.from, other.vip))
+		other.want("a request after a probe", request)
+		r.must(tables.SetLone("eth0", vips, nil))
+		other.want("a request after the process has returned", request, reply)
+		r.must(tables.SetLone("eth0", nil, vips))
+		other.want("a request after the removal", request)
+	}
+}

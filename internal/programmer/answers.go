@@ -11,8 +11,8 @@ import (
 )
 
 // KernelAnswers selects the VIPs for which the kernel itself answers ARP and NDP. Normally a VIP is only
-// on netstate.DummyLink, and the director process answers. A director without peers also adds it to
-// the announcement interface, so that the VIP stays reachable while the process restarts.
+// on netstate.DummyLink, and the director process answers. A director without peers and without the rules of
+// package failstatic also adds it to the announcement interface, so that it stays reachable while the process restarts.
 type KernelAnswers struct {
 	// Groups is the number of election groups.
 	Groups int

@@ -5,7 +5,6 @@ package e2e
 import (
 	"strings"
 	"testing"
-
 )
 
 // TestWithoutIPv6 follows the README on hardened nodes. One has no IPv6 in its kernel, and the other has the sysctl

@@ -161,7 +161,8 @@ func failStatic(_ context.Context, ns *netlab.NS) error {
 		Routers:   []netip.Addr{addr("2001:db8:1::1")},
 		Directors: []ethernet.MAC{ethernet.MAC(peerMAC)},
 	})
-	return errors.Join(err, tables.Arm("eth0", []netip.Addr{vip4, vip6}, time.Hour))
+	vips := []netip.Addr{vip4, vip6}
+	return errors.Join(err, tables.Arm("eth0", vips, time.Hour), tables.SetLone("eth0", vips, nil))
 }
 
 func reachabilityCounters(ctx context.Context, ns *netlab.NS) error {

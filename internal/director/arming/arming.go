@@ -1,5 +1,5 @@
 // Package arming decides for which VIPs the kernel answers ARP and NDP when no director process does.
-// Package failstatic has the rules. Start with poolState.decide.
+// Package failstatic has the rules. Start with poolState.decide, and see lone.go for a director without a standby.
 package arming
 
 import (
@@ -29,6 +29,8 @@ const (
 	claimDelay = 500 * time.Millisecond
 	// The delay after a failure doubles between these limits.
 	minRetry, maxRetry = 100 * time.Millisecond, 30 * time.Second
+	// maxFailures is the number of consecutive failures after which the rules count as unavailable.
+	maxFailures = 3
 )
 
 // Kernel has the methods of failstatic.Tables.
@@ -36,6 +38,8 @@ type Kernel interface {
 	Install(failstatic.Settings) error
 	Arm(link string, vips []netip.Addr, lifetime time.Duration) error
 	Armed(link string) ([]netip.Addr, error)
+	SetLone(link string, add, remove []netip.Addr) error
+	Lone(link string) ([]netip.Addr, error)
 	Remove(link string) error
 }
 
@@ -51,13 +55,14 @@ type Armer struct {
 	// Both request an evaluation of all VIPs. With outdated, the kernel is read first.
 	poolChanged, outdated atomic.Bool
 
-	mu    sync.Mutex
-	roles map[netip.Addr]role
-	pool  poolState
+	mu     sync.Mutex
+	roles  map[netip.Addr]role
+	pool   poolState
+	status Status
 
 	// These belong to Run. The kernel may since have disarmed a VIP.
-	armed     map[netip.Addr]bool
-	installed failstatic.Settings
+	armed, lone vipSet
+	installed   failstatic.Settings
 }
 
 // New returns an Armer for an interface.
@@ -119,6 +124,7 @@ func (a *Armer) Run(ctx context.Context) error {
 	defer renew.Stop()
 	a.Repair()
 	retries := backoff.New(minRetry, maxRetry)
+	failures := 0
 	for {
 		select {
 		case <-ctx.Done():
@@ -141,11 +147,34 @@ func (a *Armer) Run(ctx context.Context) error {
 		err := a.reconcile()
 		if err == nil {
 			retries.Reset()
+			failures = 0
+			a.publish(Status{Answers: len(a.lone) > 0})
 			continue
+		}
+		if failures++; failures >= maxFailures {
+			a.publish(Status{Unavailable: true})
 		}
 		a.env.RetryLog.Warn("Failed to let the kernel answer for VIPs while the director is down; retrying", "error", err)
 		wakeup.Sleep(ctx, retries.Next())
 		a.Repair()
+	}
+}
+
+// Status returns the state of the rules. It never blocks.
+func (a *Armer) Status() Status {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	disabled := a.pool.settings.Index != 0 && !a.pool.enabled
+	return a.status.Or(Status{Unavailable: disabled})
+}
+
+func (a *Armer) publish(status Status) {
+	a.mu.Lock()
+	changed := a.status != status
+	a.status = status
+	a.mu.Unlock()
+	if changed {
+		a.env.Reevaluate()
 	}
 }
 
@@ -155,83 +184,23 @@ func (a *Armer) hasLink() bool {
 	return a.pool.settings.Index != 0
 }
 
-func (a *Armer) reconcile() error {
-	outdated := a.outdated.Swap(false)
-	if outdated {
-		if err := a.observe(); err != nil {
-			return err
-		}
-	}
-	settings, toArm, toDisarm := a.plan(a.poolChanged.Swap(false) || outdated)
-	if !outdated && len(toArm)+len(toDisarm) == 0 {
-		return nil
-	}
-	if len(a.armed) == 0 {
-		// The table costs time for every packet.
-		a.installed = failstatic.Settings{}
-		return a.kernel.Remove(a.link)
-	}
-	if !reflect.DeepEqual(a.installed, settings) {
-		if err := a.kernel.Install(settings); err != nil {
-			return err
-		}
-		a.installed = settings
-	}
-	return errors.Join(a.kernel.Arm(a.link, toDisarm, 0), a.kernel.Arm(a.link, toArm, failstatic.Lifetime))
-}
-
-func (a *Armer) observe() error {
-	vips, err := a.kernel.Armed(a.link)
-	a.installed = failstatic.Settings{}
-	a.armed = make(map[netip.Addr]bool, len(vips))
-	for _, vip := range vips {
-		a.armed[vip] = true
-	}
-	return err
-}
-
-// plan evaluates the changed VIPs, or all, and updates armed.
-func (a *Armer) plan(all bool) (_ failstatic.Settings, toArm, toDisarm []netip.Addr) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if all {
-		a.changed.Add(slices.Collect(maps.Keys(a.roles))...)
-		a.changed.Add(slices.Collect(maps.Keys(a.armed))...)
-	}
-	view := a.env.View()
-	for vip := range a.changed.Take() {
-		role := a.roles[vip]
-		if role == unknown && a.env.IsVIP(vip) {
-			role = standby // It has not been reconciled yet.
-		}
-		switch action := a.pool.decide(role, view.GroupOf(vip)); {
-		case action == arm:
-			a.armed[vip] = true
-			toArm = append(toArm, vip)
-		case action == disarm && a.armed[vip]:
-			delete(a.armed, vip)
-			toDisarm = append(toDisarm, vip)
-		}
-		if a.roles[vip] == dropped {
-			delete(a.roles, vip)
-		}
-	}
-	return a.pool.settings, toArm, toDisarm
-}
-
-// finish removes the table after a handover, and otherwise applies exitLifetime.
+// finish removes the table after a handover, and otherwise applies exitLifetime. That does not limit the
+// answers of a lone director.
 func (a *Armer) finish() error {
 	a.mu.Lock()
 	clear(a.roles)
 	a.mu.Unlock()
-	vips, err := a.kernel.Armed(a.link)
+	err := a.observe()
+	if a.armed == nil {
+		return err // The table is that of the previous process, and its VIPs may depend on it.
+	}
 	view := a.env.View()
-	needed := slices.ContainsFunc(vips, func(vip netip.Addr) bool {
+	needed := slices.ContainsFunc(slices.Concat(a.armed.list(), a.lone.list()), func(vip netip.Addr) bool {
 		holder := view.Groups[view.GroupOf(vip)].Holder
 		return holder == "" || holder == a.env.Node
 	})
-	if err != nil || !needed {
+	if !needed {
 		return errors.Join(err, a.kernel.Remove(a.link))
 	}
-	return a.kernel.Arm(a.link, vips, exitLifetime)
+	return errors.Join(err, a.kernel.Arm(a.link, a.armed.list(), exitLifetime))
 }

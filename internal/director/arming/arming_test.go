@@ -2,6 +2,7 @@ package arming
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"sync"
 	"testing"
@@ -25,11 +26,50 @@ type fixture struct {
 	peers peers.Set
 	stop  context.CancelFunc
 
-	kernelMu sync.Mutex
-	expiry   time.Time
+	kernelMu   sync.Mutex
+	expiry     time.Time
+	loneVIPs   []netip.Addr
+	installErr error
 }
 
-func (f *fixture) Install(failstatic.Settings) error { return nil }
+// start runs a new process on the same kernel.
+func (f *fixture) start(t *testing.T, group state.Group) {
+	ctx, cancel := context.WithCancel(t.Context())
+	f.stop = cancel
+	armer := New(statetest.NewEnv(1, &f.peers), f, "eth0", func() bool { return true })
+	f.Armer = armer
+	f.env.SetGroup(0, group)
+	f.Update(f.env.View())
+	go func() { _ = armer.Run(ctx) }()
+	synctest.Wait()
+}
+
+func (f *fixture) failInstall(err error) {
+	f.kernelMu.Lock()
+	defer f.kernelMu.Unlock()
+	f.installErr = err
+}
+
+func (f *fixture) Install(failstatic.Settings) error {
+	f.kernelMu.Lock()
+	defer f.kernelMu.Unlock()
+	return f.installErr
+}
+
+func (f *fixture) SetLone(_ string, add, remove []netip.Addr) error {
+	f.kernelMu.Lock()
+	defer f.kernelMu.Unlock()
+	if len(add)+len(remove) > 0 {
+		f.loneVIPs = add
+	}
+	return nil
+}
+
+func (f *fixture) Lone(string) ([]netip.Addr, error) {
+	f.kernelMu.Lock()
+	defer f.kernelMu.Unlock()
+	return f.loneVIPs, nil
+}
 
 func (f *fixture) Arm(_ string, vips []netip.Addr, lifetime time.Duration) error {
 	f.kernelMu.Lock()
@@ -49,7 +89,9 @@ func (f *fixture) Armed(string) ([]netip.Addr, error) {
 	return nil, nil
 }
 
-func (f *fixture) Remove(link string) error { return f.Arm(link, []netip.Addr{vip}, 0) }
+func (f *fixture) Remove(link string) error {
+	return errors.Join(f.Arm(link, []netip.Addr{vip}, 0), f.SetLone(link, nil, []netip.Addr{vip}))
+}
 
 func (f *fixture) loseTo(member gossip.Member) {
 	member.DirectClaims = []gossip.Claim{{Epoch: 2}}
@@ -96,12 +138,9 @@ func TestKernelIsArmedOnlyOnLastActiveDirector(t *testing.T) {
 		}, 0, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			ctx, cancel := context.WithCancel(t.Context())
-			f := &fixture{stop: cancel}
-			f.Armer = New(statetest.NewEnv(1, &f.peers), f, "eth0", func() bool { return true })
-			f.Update(f.env.View())
+			f := &fixture{}
+			f.start(t, state.Group{})
 			f.Advertise(vip)
-			go func() { _ = f.Run(ctx) }()
 			synctest.Wait()
 			tc.event(f)
 			f.Update(f.env.View())

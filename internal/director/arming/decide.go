@@ -40,6 +40,7 @@ type poolState struct {
 	complete bool
 	// taken holds the groups that a running peer announces, or may announce unnoticed.
 	taken programmer.GroupSet
+	lone  loneGroups
 }
 
 func poolStateOf(view *state.View, set peers.Set, name string) poolState {
@@ -49,6 +50,7 @@ func poolStateOf(view *state.View, set peers.Set, name string) poolState {
 		carrier:  link.Running,
 		enabled:  view.Pool.Guard && link.Err == nil && !slices.ContainsFunc(set.List, func(p peers.Peer) bool { return p.LacksFailStatic }),
 		complete: view.Candidacy.Candidate,
+		lone:     loneGroupsOf(view, set),
 	}
 	p.settings.MAC, _ = ethernet.MACFrom(link.MAC)
 	p.settings.Directors, _ = set.MACs()

@@ -1,26 +1,23 @@
 // Package arppolicy holds the director's policy for ARP and NDP; the packages under internal/l2 implement
 // the protocols. A Monitor reacts to other hosts' claims on one link, and detects announcements
 // that never arrive. AddressCheck holds a new VIP back until its address is known to be free.
-// KernelAnswers decides when the kernel answers for VIPs as well. Start with Monitor.Advertiser.
+// Start with Monitor.Advertiser.
 package arppolicy
 
 import (
 	"context"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/advertise"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
-	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
-	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
 // Network finds the owners of addresses on one link.
@@ -162,42 +159,4 @@ func consume(ctx context.Context, claims <-chan announce.Claim, handle func(anno
 			handle(claim)
 		}
 	}
-}
-
-// KernelAnswers decides for which groups the kernel answers ARP and NDP as well, so that the VIPs
-// outlive the process. A crash gives no warning, so the kernel answers as soon as the leader is
-// alone. It stops when a peer appears or another director holds the Lease. Until either is known,
-// the setting of the previous process stays. It never answers where another program would take the VIPs
-// for the node's addresses, or if a range is only for BGP.
-func KernelAnswers(view *state.View, set peers.Set) programmer.KernelAnswers {
-	alone, link := len(set.Electorate()) == 0, view.Primary().Name
-	answers := programmer.KernelAnswers{Groups: len(view.Groups), Unconfigured: unconfigured(view.Links)}
-	for number, g := range view.Groups {
-		switch reason := g.Decision.Reason; {
-		case view.Host.Facts.AdoptsAddresses(), view.Pool.BGP.RestrictsL2(),
-			!alone || reason == election.HeldByOther || reason == election.Expired || reason == election.HolderDead:
-			answers.Decided = answers.Decided.With(number)
-		case set.Known && g.Leader && view.Host.Err == nil && link != "":
-			answers.Decided = answers.Decided.With(number)
-			answers.On = answers.On.With(number)
-			answers.Link = link
-			answers.Placement = view.Placement
-		}
-	}
-	return answers
-}
-
-// unconfigured lists the interfaces without carrier, and their families without an address. A VIP would become
-// the first address there. NetworkManager would also take it for another program's configuration, and never
-// restore its own.
-func unconfigured(links []state.Link) (all []programmer.LinkFamily) {
-	for _, link := range links {
-		for _, is4 := range []bool{true, false} {
-			hasAddress := slices.ContainsFunc(link.Addresses, func(p netip.Prefix) bool { return p.Addr().Is4() == is4 })
-			if link.Observed && (!link.Running || !hasAddress) {
-				all = append(all, programmer.LinkFamily{Link: link.Interface, Is4: is4})
-			}
-		}
-	}
-	return all
 }

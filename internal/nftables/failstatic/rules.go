@@ -10,12 +10,13 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// Lifetime is the longest time for which a kernel answers without its director.
+// Lifetime is the longest time for which a kernel answers without its director, unless that was alone.
 const Lifetime = 4 * time.Hour
 
-// set is a kind of set whose elements the kernel expires.
+// set is a kind of set.
 type set struct {
-	name    string
+	name string
+	// timeout is when the kernel expires an element, or 0 for never.
 	timeout time.Duration
 }
 
@@ -34,8 +35,8 @@ func (s set) in(table *nftables.Table, f nft.Family) *nftables.Set {
 		key = nftables.MustConcatSetType(f.AddressType, nftables.TypeEtherAddr)
 	}
 	created := f.NewSet(table, s.name, key)
-	created.Dynamic = true
-	created.HasTimeout = true
+	created.Dynamic = s != lone
+	created.HasTimeout = s.timeout > 0
 	created.Timeout = s.timeout
 	return created
 }
@@ -69,13 +70,14 @@ func describe(s Settings) nft.Table {
 		ingress,
 		classifyChain.For(nft.IPv4).In(table, append(ignoreOthers(s), classifyARP(s)...)...),
 		classifyChain.For(nft.IPv6).In(table, append(ignoreOthers(s), classifyNDP()...)...),
-		requestChain.For(nft.IPv4).In(table, awaitRepetition(s, nft.IPv4, arpTargetIP)...),
-		requestChain.For(nft.IPv6).In(table, awaitRepetition(s, nft.IPv6, ndpTarget)...),
+		requestChain.For(nft.IPv4).In(table, append(ignoreDirectors(s), awaitRepetition(nft.IPv4, arpTargetIP)...)...),
+		requestChain.For(nft.IPv6).In(table, append(ignoreDirectors(s), awaitRepetition(nft.IPv6, ndpTarget)...)...),
 		replyChain.For(nft.IPv4).In(table, replyByARP(s)...),
 		replyChain.For(nft.IPv6).In(table, replyByNDP(s)...),
 	)
+	t.Chains = append(t.Chains, loneChains(table, s)...)
 	for _, f := range nft.Families {
-		for _, kind := range []set{armed, requested, unanswered} {
+		for _, kind := range []set{armed, requested, unanswered, lone, contested} {
 			t.Sets = append(t.Sets, nft.Set{Set: kind.in(table, f)})
 		}
 	}
@@ -98,6 +100,7 @@ func ignoreOthers(s Settings) []nft.Rule {
 func classifyARP(s Settings) []nft.Rule {
 	vips := armed.of(nft.IPv4)
 	return []nft.Rule{
+		enterLone(nft.IPv4, arpTargetIP),
 		nft.NewRule("not for an armed VIP", nft.SkipInCopies(), arpTargetIP.NotIn(vips), nft.Accept()),
 		nft.NewRule("a standby points to this node", arpSenderMAC.Is(s.MAC[:]), nft.Accept()),
 		nft.NewRule("announced by another host", nft.SkipInCopies(),
@@ -107,29 +110,44 @@ func classifyARP(s Settings) []nft.Rule {
 	}
 }
 
+func isSolicitation() nft.Expr { return ndpType.Is(uint16(ethernet.NDPSolicitation) << 8) }
+
+func isAdvertisement() nft.Expr { return ndpType.Is(uint16(ethernet.NDPAdvertisement) << 8) }
+
 func classifyNDP() []nft.Rule {
 	vips := armed.of(nft.IPv6)
-	request := requestChain.For(nft.IPv6).Goto()
-	return []nft.Rule{
+	return append([]nft.Rule{
 		nft.NewRule("from another network", nft.Not(nft.IPv6.HopLimit().Is(255)), nft.Accept()),
+		enterLone(nft.IPv6, ndpTarget),
 		nft.NewRule("not for an armed VIP", nft.SkipInCopies(), ndpTarget.NotIn(vips), nft.Accept()),
-		nft.NewRule("announced by another host", nft.SkipInCopies(), ndpType.Is(uint16(ethernet.NDPAdvertisement)<<8),
-			ndpTarget.DeleteFrom(vips), nft.Accept()),
-		nft.NewRule("no solicitation", nft.Not(ndpType.Is(uint16(ethernet.NDPSolicitation)<<8)), nft.Accept()),
+		nft.NewRule("announced by another host", nft.SkipInCopies(), isAdvertisement(), ndpTarget.DeleteFrom(vips), nft.Accept()),
+		nft.NewRule("no solicitation", nft.Not(isSolicitation()), nft.Accept()),
 		nft.NewRule("probe of a director", flowLabel.Is(ethernet.ProbeFlowLabel), nft.Accept()),
+	}, selectSolicitations(requestChain)...)
+}
+
+// selectSolicitations passes those that the reply chain can convert to the next chain.
+func selectSolicitations(next nft.ChainSpec) []nft.Rule {
+	request := next.For(nft.IPv6).Goto()
+	return []nft.Rule{
 		nft.NewRule("duplicate address detection", nft.IPv6.Saddr().Is(ethernet.Unspecified6), nft.Accept()),
 		nft.NewRule("request without options", payloadLength.Is(ndpLength), request),
 		nft.NewRule("request with a MAC address", payloadLength.Is(ndpLength+optionLength), optionHeader.Is(sourceMACOption), request),
 	}
 }
 
-func awaitRepetition(s Settings, f nft.Family, target nft.AddressField) (rules []nft.Rule) {
+func ignoreDirectors(s Settings) (rules []nft.Rule) {
 	for _, mac := range s.Directors {
 		rules = append(rules, nft.NewRule("from a director", nft.EtherSaddr.Is(mac[:]), nft.Accept()))
 	}
+	return rules
+}
+
+func awaitRepetition(f nft.Family, target nft.AddressField) []nft.Rule {
 	request := nft.Key(target, nft.EtherSaddr)
-	return append(rules,
+	return []nft.Rule{
 		nft.NewRule("repeated", nft.SkipInCopies(), request.In(requested.of(f)), target.AddTo(unanswered.of(f), nft.DefaultTimeout)),
 		nft.NewRule("no process answers", nft.SkipInCopies(), target.In(unanswered.of(f)), nft.Counter(), replyChain.For(f).Goto()),
-		nft.NewRule("leave it to the processes", nft.SkipInCopies(), request.UpdateIn(requested.of(f), nft.DefaultTimeout)))
+		nft.NewRule("leave it to the processes", nft.SkipInCopies(), request.UpdateIn(requested.of(f), nft.DefaultTimeout)),
+	}
 }

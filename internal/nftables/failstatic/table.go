@@ -2,7 +2,8 @@
 //
 // A host repeats a request only if it got no reply, so the rules answer the second request. That
 // needs no heartbeat from the process, and keeps the kernel silent while any other director answers.
-// rules.go decides when to reply, and replies.go turns a request into its reply.
+// rules.go decides when to reply, lone.go does so for a director without a standby, and
+// replies.go turns a request into its reply.
 package failstatic
 
 import (
@@ -69,18 +70,13 @@ func (t Tables) Install(s Settings) error {
 func (t Tables) Arm(link string, vips []netip.Addr, lifetime time.Duration) error {
 	return t.write(link, func(conn *nftables.Conn) error {
 		for _, f := range nft.Families {
-			var keys, renewed []nftables.SetElement
-			for _, vip := range vips {
-				if f.Contains(vip) {
-					keys = append(keys, nftables.SetElement{Key: vip.AsSlice()})
-				}
-				if f.Contains(vip) && lifetime > 0 {
-					renewed = append(renewed, nftables.SetElement{Key: vip.AsSlice(), Timeout: lifetime})
-				}
+			var renewed []nftables.SetElement
+			if lifetime > 0 {
+				renewed = elementsOf(f, vips, lifetime)
 			}
-			// Only a deletion resets a timeout, and it fails for an element that does not exist.
+			// Only a deletion resets a timeout.
 			set := armed.in(tableOf(link), f)
-			if err := errors.Join(nft.QueueElements(conn, set, nil, keys), nft.QueueElements(conn, set, keys, renewed)); err != nil {
+			if err := errors.Join(queueDeletion(conn, set, elementsOf(f, vips, 0)), nft.QueueElements(conn, set, nil, renewed)); err != nil {
 				return err
 			}
 		}
@@ -88,8 +84,25 @@ func (t Tables) Arm(link string, vips []netip.Addr, lifetime time.Duration) erro
 	})
 }
 
+// elementsOf returns the VIPs of one family. A timeout of 0 selects that of the set.
+func elementsOf(f nft.Family, vips []netip.Addr, timeout time.Duration) (elements []nftables.SetElement) {
+	for _, vip := range vips {
+		if f.Contains(vip) {
+			elements = append(elements, nftables.SetElement{Key: vip.AsSlice(), Timeout: timeout})
+		}
+	}
+	return elements
+}
+
+// queueDeletion adds the elements first, because the deletion of a missing one would fail the transaction.
+func queueDeletion(conn *nftables.Conn, set *nftables.Set, elements []nftables.SetElement) error {
+	return errors.Join(nft.QueueElements(conn, set, nil, elements), nft.QueueElements(conn, set, elements, nil))
+}
+
 // Armed lists the VIPs that are armed on an interface.
-func (t Tables) Armed(link string) (vips []netip.Addr, err error) {
+func (t Tables) Armed(link string) ([]netip.Addr, error) { return t.list(link, armed) }
+
+func (t Tables) list(link string, kind set) (vips []netip.Addr, _ error) {
 	conn, done, err := nft.Namespace(t).Session()
 	if err != nil {
 		return nil, err
@@ -99,7 +112,7 @@ func (t Tables) Armed(link string) (vips []netip.Addr, err error) {
 		return nil, nil
 	}
 	for _, f := range nft.Families {
-		set := armed.in(tableOf(link), f)
+		set := kind.in(tableOf(link), f)
 		if !nft.HasSet(conn, set) {
 			continue
 		}
