@@ -91,6 +91,16 @@ func TestValuesOf08f17e4dKeepTheirEffect(t *testing.T) {
 		"pool-label", "refreshInterval: 35s", "tcpTimeout: 2h", "guard: Enabled", "passiveDetection: Disabled")
 }
 
+func TestValuesOf130f3478KeepTheirEffect(t *testing.T) {
+	rendered := render(t, chart, "--values", "testdata/130f3478/every-value.yaml")
+	wantRendered(t, rendered,
+		`lvs-operator.io/uninstall-hook: "false"`, "cpu: 0.75", "10.244.0.0/16", "heartbeatInterval: 30ms",
+		"activeServers: Enabled", "stateInterval: 35s", "192.168.11.225", "egress: Allowed")
+	if strings.Contains(rendered, "pre-delete") {
+		t.Error("uninstall.hook=false has no effect")
+	}
+}
+
 func wantRendered(t *testing.T, rendered string, texts ...string) {
 	t.Helper()
 	for _, want := range texts {
@@ -103,7 +113,7 @@ func wantRendered(t *testing.T, rendered string, texts ...string) {
 // TestReusedValuesYieldCurrentDefaults imitates helm upgrade --reuse-values, which replaces the
 // chart's values.yaml with that of the installed release.
 func TestReusedValuesYieldCurrentDefaults(t *testing.T) {
-	for _, release := range []string{"0305ef6", "2726f18", "14dc05b5", "08f17e4d"} {
+	for _, release := range []string{"0305ef6", "2726f18", "14dc05b5", "08f17e4d", "130f3478"} {
 		t.Run(release, func(t *testing.T) { wantCurrentDefaults(t, release) })
 	}
 }
