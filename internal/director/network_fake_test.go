@@ -210,9 +210,10 @@ func (p *fakePoller) Request(host netip.Addr, _ ethernet.MAC) error {
 	return nil
 }
 
-func (p *fakePoller) Replies(handle func(netip.Addr, ethernet.MAC)) {
+func (p *fakePoller) Replies(handle func(netip.Addr, ethernet.MAC)) bool {
 	for _, host := range p.requested {
 		handle(host, ethernet.MAC{2})
 	}
 	p.requested = nil
+	return false
 }

@@ -18,6 +18,9 @@ import (
 // errorBackoff is the pause after a failed read or accept.
 const errorBackoff = 50 * time.Millisecond
 
+// bufferBytes holds a burst of health reports, and the packets that wait for the neighbor lookup of a dead peer.
+const bufferBytes = 2 << 20
+
 // sockets implements memberlist.NodeAwareTransport. The library's own allocates 64 KiB for each packet,
 // and does not connect from the address that the other members know.
 type sockets struct {
@@ -39,10 +42,9 @@ func listen(addr netip.AddrPort) (*sockets, error) {
 	if err != nil {
 		return nil, errors.Join(err, tcp.Close())
 	}
-	_ = udp.SetReadBuffer(2 << 20)  // Health reports arrive in bursts. The default size also works.
-	_ = udp.SetWriteBuffer(2 << 20) // Packets to a dead peer wait in it for the neighbor lookup.
 	s := &sockets{addr: addr, udp: udp, tcp: tcp}
 	s.raw, _ = udp.SyscallConn() // It fails only for a nil socket.
+	_ = s.raw.Control(func(fd uintptr) { datagram.SetBuffers(int(fd), bufferBytes) })
 	s.packets = make(chan *memberlist.Packet)
 	s.streams = make(chan net.Conn)
 	s.closed = make(chan struct{})

@@ -35,8 +35,13 @@ const (
 // Sockets opens its raw sockets on first use, in the network namespace of the calling thread. Replies wait
 // in them, and do not wake the process. The zero value is ready. It is not safe for concurrent use.
 type Sockets struct {
-	open     map[route]int
+	open     map[route]*socket
 	sequence uint16
+}
+
+type socket struct {
+	fd    int
+	drops datagram.DropCounter
 }
 
 type route struct {
@@ -63,8 +68,8 @@ func (s *Sockets) Send(to netip.Addr, index int) error {
 }
 
 func (s *Sockets) socket(r route) (int, error) {
-	if fd, found := s.open[r]; found {
-		return fd, nil
+	if open, found := s.open[r]; found {
+		return open.fd, nil
 	}
 	domain, protocol := unix.AF_INET6, unix.IPPROTO_ICMPV6
 	if r.is4 {
@@ -74,17 +79,15 @@ func (s *Sockets) socket(r route) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	// The default sizes suffice for a few dozen hosts.
-	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUFFORCE, bufferBytes)
-	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, bufferBytes)
+	datagram.SetBuffers(fd, bufferBytes)
 	if err := errors.Join(acceptOnlyReplies(fd, r.is4), unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BINDTOIFINDEX, r.index)); err != nil {
 		return 0, errors.Join(err, unix.Close(fd))
 	}
 	drain(fd, func(netip.Addr) {}) // A switch's neighbor advertisement may have preceded the filter.
 	if s.open == nil {
-		s.open = map[route]int{}
+		s.open = map[route]*socket{}
 	}
-	s.open[r] = fd
+	s.open[r] = &socket{fd: fd}
 	return fd, nil
 }
 
@@ -101,11 +104,14 @@ func acceptOnlyReplies(fd int, is4 bool) error {
 	return unix.SetsockoptICMPv6Filter(fd, unix.IPPROTO_ICMPV6, unix.ICMPV6_FILTER, &filter)
 }
 
-// Replies calls handle with the source of each reply that has arrived since the last call.
-func (s *Sockets) Replies(handle func(netip.Addr)) {
-	for _, fd := range s.open {
-		drain(fd, handle)
+// Replies calls handle with the source of each reply that has arrived since the last call, and reports whether a
+// full socket has dropped others.
+func (s *Sockets) Replies(handle func(netip.Addr)) (overflowed bool) {
+	for _, open := range s.open {
+		drain(open.fd, handle)
+		overflowed = open.drops.Rose(open.fd) || overflowed
 	}
+	return overflowed
 }
 
 func drain(fd int, handle func(netip.Addr)) {
@@ -120,8 +126,8 @@ func drain(fd int, handle func(netip.Addr)) {
 
 // Close closes the sockets. The next Send opens them again.
 func (s *Sockets) Close() {
-	for _, fd := range s.open {
-		_ = unix.Close(fd)
+	for _, open := range s.open {
+		_ = unix.Close(open.fd)
 	}
 	clear(s.open)
 }

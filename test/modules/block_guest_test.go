@@ -17,13 +17,36 @@ import (
 // timeout is generous because the guest may be emulated on a busy host.
 const timeout = time.Minute
 
+func requireGuest(t *testing.T) {
+	t.Helper()
+	if os.Getenv("LVS_KERNELTEST") != "guest" {
+		t.Fatal("these tests change the whole kernel: run them with go run ./hack/kerneltest")
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// setSysctl changes a setting of the whole kernel until the test ends.
+func setSysctl(t *testing.T, name, value string) {
+	t.Helper()
+	requireGuest(t)
+	file := filepath.Join("/proc/sys", name)
+	before, err := os.ReadFile(file)
+	must(t, err)
+	must(t, os.WriteFile(file, []byte(value), 0))
+	t.Cleanup(func() { must(t, os.WriteFile(file, before, 0)) })
+}
+
 // block unloads modules and hides their files, so that the kernel cannot load them. The files are
 // restored when the test ends or unblock is called.
 func block(t *testing.T, names ...string) (unblock func()) {
 	t.Helper()
-	if os.Getenv("LVS_KERNELTEST") != "guest" {
-		t.Fatal("these tests remove kernel modules: run them with go run ./hack/kerneltest")
-	}
+	requireGuest(t)
 	var files []string
 	for _, name := range names {
 		file := moduleFile(t, name)

@@ -19,18 +19,21 @@ const (
 	slowInterval = time.Second
 )
 
+// hostsPerRead is how many hosts a round handles between two reads. The smallest usual buffer holds their replies.
+const hostsPerRead = 64
+
 // Link has the methods of neighbor.Poller.
 type Link interface {
 	Refresh() (index int, own []netip.Prefix)
 	Request(netip.Addr, ethernet.MAC) error
-	Replies(func(netip.Addr, ethernet.MAC))
+	Replies(func(netip.Addr, ethernet.MAC)) (overflowed bool)
 	Close()
 }
 
 // Pinger has the methods of ping.Sockets.
 type Pinger interface {
 	Send(to netip.Addr, index int) error
-	Replies(func(netip.Addr))
+	Replies(func(netip.Addr)) (overflowed bool)
 	Close()
 }
 
@@ -47,8 +50,29 @@ type monitored struct {
 	mac ethernet.MAC
 	// The series count a request as unanswered while its reply is under way. result does not.
 	arp, echo series
+	// overflows are those since the last probe.
+	overflows overflows
 	noRoute   bool
 	result    linkResult
+}
+
+// overflows has the sockets that have dropped replies.
+type overflows struct{ arp, echo bool }
+
+func (o overflows) or(other overflows) overflows {
+	return overflows{arp: o.arp || other.arp, echo: o.echo || other.echo}
+}
+
+// excuseDropped does not count the last requests if their replies may have been dropped on this node.
+func (h *monitored) excuseDropped() {
+	if h.overflows.echo {
+		h.echo.excuse(h.result.echo)
+	}
+	replacedARP := h.overflows.echo && h.result.echo == Answers
+	if h.overflows.arp || replacedARP {
+		h.arp.excuse(h.result.arp)
+	}
+	h.overflows = overflows{}
 }
 
 type linkResult struct {
@@ -68,6 +92,8 @@ type monitor struct {
 	// index is 0 while the link is not ready.
 	index int
 	own   []netip.Prefix
+	// overflows are those since the start of the last round.
+	overflows overflows
 }
 
 // demand has the monitor of a host's link probe it. The caller holds mu.
@@ -127,6 +153,8 @@ func (m *monitor) round(late bool) (changed []netip.Addr) {
 	defer m.table.mu.Unlock()
 	now := time.Now()
 	m.readReplies()
+	overflowed, handled := m.overflows, 0
+	m.overflows = overflows{}
 	m.interval = time.Minute
 	for addr, r := range m.table.records {
 		before := r.link.result
@@ -137,7 +165,12 @@ func (m *monitor) round(late bool) (changed []netip.Addr) {
 		case now.After(r.link.expires):
 			r.link = monitored{} // A caller that stalled must query it again.
 		default:
+			r.link.overflows = r.link.overflows.or(overflowed)
 			m.advance(addr, r, now, late)
+			handled++
+			if handled%hostsPerRead == 0 {
+				m.readReplies()
+			}
 		}
 		if r.link.result != before {
 			changed = append(changed, addr)
@@ -166,6 +199,7 @@ func (m *monitor) advance(addr netip.Addr, r *record, now time.Time, late bool) 
 		h.result = linkResult{}
 		r.tcpAt = time.Time{}
 	case due:
+		h.excuseDropped()
 		m.conclude(r, !late)
 		m.probe(addr, h, !late)
 		h.nextProbe = now.Add(interval - liveness.MaxPause)
@@ -232,7 +266,8 @@ func (m *monitor) ping(addr netip.Addr, h *monitored, counts bool) (sent bool) {
 }
 
 func (m *monitor) readReplies() {
-	m.link.Replies(func(addr netip.Addr, mac ethernet.MAC) {
+	var overflowed overflows
+	overflowed.arp = m.link.Replies(func(addr netip.Addr, mac ethernet.MAC) {
 		if r := m.table.records[addr]; r != nil && r.link.by == m {
 			r.link.mac = mac
 			r.link.arp.add(true)
@@ -243,11 +278,12 @@ func (m *monitor) readReplies() {
 	case m.index == 0:
 		m.pinger.Close()
 	default:
-		m.pinger.Replies(func(addr netip.Addr) {
+		overflowed.echo = m.pinger.Replies(func(addr netip.Addr) {
 			if r := m.table.records[addr]; r != nil && r.link.by == m {
 				r.link.arp.add(true)
 				r.link.echo.add(true)
 			}
 		})
 	}
+	m.overflows = m.overflows.or(overflowed)
 }

@@ -89,6 +89,49 @@ func TestFailureOnTheLinkTakesThreeTimelyRequests(t *testing.T) {
 	}
 }
 
+// A dead host looks like one whose replies are dropped.
+func TestOverflowDelaysAFailure(t *testing.T) {
+	arp, echo, both := overflows{arp: true}, overflows{echo: true}, overflows{arp: true, echo: true}
+	for name, tc := range map[string]struct {
+		before, after behavior
+		// want is the reach after 2, 6 and 8 s.
+		want []Reach
+	}{
+		"no socket overflows":           {onlyARP, dead, []Reach{Unreachable, Unreachable, Unreachable}},
+		"ARP replies are dropped":       {onlyARP, dead.overflowing(arp), []Reach{Resolved, Resolved, Unreachable}},
+		"all replies are dropped":       {healthy, dead.overflowing(both), []Reach{Reached, Reached, Unreachable}},
+		"echo replies are dropped":      {healthy, onlyARP.overflowing(echo), []Reach{Reached, Reached, Silent}},
+		"it never answered pings":       {onlyARP, dead.overflowing(echo), []Reach{Unreachable, Unreachable, Unreachable}},
+		"only pings are known to fail":  {healthy, dead.overflowing(arp), []Reach{Silent, Silent, Unreachable}},
+		"it failed before the overflow": {dead, dead.overflowing(both), []Reach{Unreachable, Unreachable, Unreachable}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNetwork(t, tc.before)
+			reach := func() Reach { return n.OnLink(worker) }
+			poll(5, reach)
+			n.set(tc.after)
+			if got := []Reach{poll(2, reach), poll(4, reach), poll(2, reach)}; !slices.Equal(got, tc.want) {
+				t.Errorf("%s: the reach is %v, want %v", name, got, tc.want)
+			}
+		})
+	}
+}
+
+func TestOccasionalRepliesOutlastAnOverflow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t, onlyARP)
+		reach := func() Reach { return n.OnLink(worker) }
+		for range 10 {
+			n.set(onlyARP.overflowing(overflows{arp: true}))
+			poll(1, reach)
+			n.set(dead.overflowing(overflows{arp: true}))
+			if got := poll(4, reach); got != Resolved {
+				t.Fatalf("the reach is %d, want %d", got, Resolved)
+			}
+		}
+	})
+}
+
 func TestRoundAfterAStallIsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &monitor{}

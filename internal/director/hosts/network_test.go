@@ -26,6 +26,8 @@ type behavior struct {
 	rules             Delivery
 	renews            bool
 	linkDown, noRoute bool
+	// full has the director's sockets that overflow in every round.
+	full overflows
 }
 
 var (
@@ -39,6 +41,11 @@ var (
 
 func (b behavior) renewing() behavior {
 	b.renews = true
+	return b
+}
+
+func (b behavior) overflowing(sockets overflows) behavior {
+	b.full = sockets
 	return b
 }
 
@@ -95,11 +102,12 @@ func (n *fakeNetwork) Request(addr netip.Addr, mac ethernet.MAC) error {
 	return nil
 }
 
-func (n *fakeNetwork) Replies(handle func(netip.Addr, ethernet.MAC)) {
+func (n *fakeNetwork) Replies(handle func(netip.Addr, ethernet.MAC)) bool {
 	for _, addr := range n.replies {
 		handle(addr, ethernet.MAC{2})
 	}
 	n.replies = nil
+	return n.current.Load().full.arp
 }
 
 func (*fakeNetwork) Close() {}
@@ -127,11 +135,12 @@ func (p *fakePinger) Send(to netip.Addr, _ int) error {
 	return nil
 }
 
-func (p *fakePinger) Replies(handle func(netip.Addr)) {
+func (p *fakePinger) Replies(handle func(netip.Addr)) bool {
 	for _, addr := range p.replies {
 		handle(addr)
 	}
 	p.replies = nil
+	return p.network.current.Load().full.echo
 }
 
 func (*fakePinger) Close() {}

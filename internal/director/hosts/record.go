@@ -7,6 +7,9 @@ import (
 const (
 	// maxUnanswered is the number of consecutive unanswered probes that count as silence.
 	maxUnanswered = 3
+	// maxExcused limits the probes whose replies a full socket may have dropped, so that a flood cannot hide a dead host.
+	// With half of all replies dropped, a live host misses that many and maxUnanswered more once in 8 million rounds.
+	maxExcused = 20
 	// toleratedMisses leave an agent a second to restore flushed rules. Removing the node would end its open connections.
 	toleratedMisses = 2
 	// idleTimeout exceeds the longest interval between two checks or queries of a host that is still in use.
@@ -16,8 +19,8 @@ const (
 // series is the history of one kind of probe.
 type series struct {
 	answered bool
-	// unanswered counts the probes since the last reply.
-	unanswered int
+	// unanswered counts the probes since the last reply, except for the excused ones.
+	unanswered, excused int
 }
 
 func (s *series) add(replied bool) {
@@ -25,6 +28,16 @@ func (s *series) add(replied bool) {
 		*s = series{answered: true}
 	} else {
 		s.unanswered++
+	}
+}
+
+// excuse does not count the last probe, if that is unanswered. concluded is the series' result before that probe. A
+// failure stands, because only a reply can show that a host has returned.
+func (s *series) excuse(concluded Signal) {
+	hasFailed := concluded == Stopped || concluded == NeverAnswered
+	if s.unanswered > 0 && s.excused < maxExcused && !hasFailed {
+		s.unanswered--
+		s.excused++
 	}
 }
 

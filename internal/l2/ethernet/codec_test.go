@@ -270,6 +270,11 @@ func TestSocketFilters(t *testing.T) {
 		"a routed solicitation":  {NDPFilter(), routed, false},
 		"ARP on the NDP socket":  {NDPFilter(), Gratuitous(ownMAC, vip4)[0], false},
 		"a truncated frame":      {NDPFilter(), unhex(t, solicitationFrame)[:54], false},
+
+		"only replies: a request":        {ARPReplyFilter(), Gratuitous(ownMAC, vip4)[0], false},
+		"only replies: a reply":          {ARPReplyFilter(), Gratuitous(ownMAC, vip4)[1], true},
+		"only replies: a solicitation":   {AdvertisementFilter(), unhex(t, solicitationFrame), false},
+		"only replies: an advertisement": {AdvertisementFilter(), Gratuitous(ownMAC, vip6)[0], true},
 	}
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {

@@ -64,7 +64,7 @@ type Port interface {
 }
 
 // maxDrainFrames is more than a socket's receive buffer holds. It keeps Drain finite during a flood.
-const maxDrainFrames = 4096
+const maxDrainFrames = 1 << 14
 
 // Drain calls handle for each queued frame, without blocking. The frame is valid only during the call.
 func Drain(port Port, handle func(frame []byte)) error {

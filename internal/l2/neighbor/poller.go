@@ -41,11 +41,14 @@ func (p *Poller) Request(target netip.Addr, mac ethernet.MAC) error {
 	return p.session.request(target, mac)
 }
 
-// Replies calls handle for each reply since the last call. A read error looks like missing replies.
-func (p *Poller) Replies(handle func(target netip.Addr, sender ethernet.MAC)) {
-	if p.session != nil {
-		_ = p.session.readReplies(handle)
+// Replies calls handle for each reply since the last call, and reports whether a full socket has dropped others.
+// A read error looks like missing replies.
+func (p *Poller) Replies(handle func(target netip.Addr, sender ethernet.MAC)) (overflowed bool) {
+	if p.session == nil {
+		return false
 	}
+	_ = p.session.readReplies(handle)
+	return p.session.overflowed()
 }
 
 // Close closes the sockets.

@@ -52,7 +52,7 @@ type Link struct {
 type Prober struct {
 	name   string
 	clock  func() time.Duration
-	listen func(index int, f ethernet.Family) (ethernet.Port, error)
+	listen func(index int, f ethernet.Family) (replyPort, error)
 	// slots is a semaphore for running probes.
 	slots chan struct{}
 
@@ -67,8 +67,9 @@ type Prober struct {
 // must advance while the host is suspended.
 func New(name string, clock func() time.Duration) *Prober {
 	return &Prober{
-		name: name, clock: clock, listen: packetsocket.Network{}.Listen,
-		slots: make(chan struct{}, maxConcurrentProbes),
+		name: name, clock: clock,
+		listen: func(index int, f ethernet.Family) (replyPort, error) { return packetsocket.ListenForReplies(index, f) },
+		slots:  make(chan struct{}, maxConcurrentProbes),
 	}
 }
 
@@ -186,7 +187,7 @@ func (p *Prober) newSession() *session {
 	if p.link.Index == 0 || !p.link.Up || !p.link.MAC.IsUnicast() {
 		return nil
 	}
-	return &session{listen: p.listen, ports: map[ethernet.Family]ethernet.Port{}, link: p.link, linkVersion: p.linkVersion, own: p.own}
+	return &session{listen: p.listen, ports: map[ethernet.Family]replyPort{}, link: p.link, linkVersion: p.linkVersion, own: p.own}
 }
 
 // exchange sends the requests of a probe and collects the replies.

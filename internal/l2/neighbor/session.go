@@ -8,11 +8,17 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
+// replyPort has the methods of packetsocket.Port.
+type replyPort interface {
+	ethernet.Port
+	Overflowed() bool
+}
+
 // session is a set of sockets on one version of the link. Each probe has its own, so that it never
 // reads frames from before its start.
 type session struct {
-	listen      func(index int, family ethernet.Family) (ethernet.Port, error)
-	ports       map[ethernet.Family]ethernet.Port
+	listen      func(index int, family ethernet.Family) (replyPort, error)
+	ports       map[ethernet.Family]replyPort
 	link        Link
 	linkVersion uint64
 	own         []netip.Prefix
@@ -56,6 +62,14 @@ func (s *session) readReplies(handle func(target netip.Addr, sender ethernet.MAC
 		}))
 	}
 	return err
+}
+
+// overflowed reports whether a socket has dropped a frame since the last call.
+func (s *session) overflowed() (overflowed bool) {
+	for _, port := range s.ports {
+		overflowed = port.Overflowed() || overflowed
+	}
+	return overflowed
 }
 
 // parseReply returns the target and sender of a reply to this host. It ignores this host's own

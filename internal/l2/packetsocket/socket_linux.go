@@ -16,13 +16,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/platform/datagram"
 )
 
-// receiveBuffer bounds the frames that queue up during a stall. See maxDrainFrames.
-const receiveBuffer = 1 << 20
-
-// sendBuffer holds the announcements for a takeover of several thousand VIPs.
-const sendBuffer = 4 << 20
+// bufferBytes holds the announcements for a takeover of several thousand VIPs, or one reply from each of 1,800
+// hosts. It also bounds the frames that queue up during a stall; see maxDrainFrames in package ethernet.
+const bufferBytes = 4 << 20
 
 // Network implements ethernet.Network in the network namespace of the calling thread.
 type Network struct{}
@@ -37,23 +36,22 @@ func (Network) Listen(index int, f ethernet.Family) (ethernet.Port, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = p.control(func(fd int) error {
-		// Without CAP_NET_ADMIN, net.core.wmem_max caps the buffer.
-		if unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUFFORCE, sendBuffer) != nil {
-			_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUF, sendBuffer)
-		}
-		return os.NewSyscallError("setsockopt", unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer))
-	})
-	if err != nil {
-		return nil, errors.Join(err, p.Close())
-	}
 	return p, nil
+}
+
+// ListenForReplies is like Network.Listen, but omits requests. A storm of them would fill a socket that is read rarely.
+func ListenForReplies(index int, f ethernet.Family) (*Port, error) {
+	if f == ethernet.IPv6 {
+		return Open(index, unix.ETH_P_IPV6, ethernet.AdvertisementFilter())
+	}
+	return Open(index, unix.ETH_P_ARP, ethernet.ARPReplyFilter())
 }
 
 // Port implements ethernet.Port. It bypasses the methods of packet.Conn, which block.
 type Port struct {
-	conn *packet.Conn
-	raw  syscall.RawConn
+	conn  *packet.Conn
+	raw   syscall.RawConn
+	drops datagram.DropCounter
 }
 
 // Open opens a packet socket on an interface, for the frames of an EtherType that pass a
@@ -68,6 +66,9 @@ func Open(index, etherType int, program []bpf.Instruction) (*Port, error) {
 		return nil, err
 	}
 	raw, err := conn.SyscallConn()
+	if err == nil {
+		err = raw.Control(func(fd uintptr) { datagram.SetBuffers(int(fd), bufferBytes) })
+	}
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
@@ -107,6 +108,12 @@ func (p *Port) Receive(buf []byte) (int, bool, error) {
 	default:
 		return 0, false, fmt.Errorf("receiving: %w", err)
 	}
+}
+
+// Overflowed reports whether the socket has dropped a frame since the last call. It is not safe for concurrent use.
+func (p *Port) Overflowed() (overflowed bool) {
+	_ = p.raw.Control(func(fd uintptr) { overflowed = p.drops.Rose(int(fd)) }) // It fails only for a closed socket.
+	return overflowed
 }
 
 // Send implements ethernet.Port.

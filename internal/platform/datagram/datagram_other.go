@@ -9,3 +9,6 @@ import (
 
 // Send is not supported.
 func Send(int, []byte, netip.AddrPort) error { return errors.ErrUnsupported }
+
+// SetBuffers does nothing.
+func SetBuffers(_, _ int) {}
