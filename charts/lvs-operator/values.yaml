@@ -126,6 +126,10 @@ director:
       memory: 512Mi
   # Log level: debug, info, warn or error.
   logLevel: info
+  # The IPVS connection table gets 2^N buckets when the module ip_vs is next loaded. N is from 8 to 20;
+  # 0 keeps the kernel's default, usually 12. An init container then writes to the host's
+  # /run/modprobe.d, which is equivalent to root on the node. See docs/guides/sizing.md.
+  connectionTableBits: 0
   # Deprecated and no longer required. Avoids firewall marks if kube-proxy runs in ipvs mode and
   # its ipvs.excludeCIDRs covers every VIP.
   kubeProxyExcludesVIPs: false

@@ -25,6 +25,8 @@ Usage:
                               nftables tables and changed sysctls
   director uninstall [flags]  make all directors clean up their nodes and all agents remove
                               VIPs from pods, and wait for them; needs only the API server
+  director size-table [flags] set the size of the IPVS connection table for the next time
+                              that ip_vs is loaded; see size-table --help
 
 Flags:
 `
@@ -37,6 +39,9 @@ func main() {
 
 // run returns the exit status: 0 on success, 1 on failure and 2 on a usage error.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	if len(args) > 0 && args[0] == "size-table" {
+		return sizeTable(args[1:], stdout, stderr)
+	}
 	options, err := parse(args, os.Getenv)
 	switch {
 	case errors.Is(err, pflag.ErrHelp):

@@ -17,8 +17,8 @@ import (
 )
 
 func TestADirectorStartsForwardingWhenIPVSIsLoaded(t *testing.T) {
-	// This test must run first: the IPVS library cannot recover if ip_vs is unloaded after its
-	// first use.
+	// This test must be the first to use the IPVS library, which cannot recover if ip_vs is unloaded
+	// afterward.
 	unblock := block(t, "ip_vs")
 	l := newLab(t)
 	d := l.director("192.0.2.2")

@@ -5,6 +5,10 @@ range: 203.0.113.0/27
 flowCache: {enabled: true}
 crds: {enabled: true}
 
+# An init container writes to the host's /run/modprobe.d, which is equivalent to root on the node. This is untested
+# with SELinux and on Talos. A node that has already loaded ip_vs needs a reboot.
+director: {connectionTableBits: 20}
+
 # Needs the Prometheus Operator. The labels must match the selectors of your Prometheus.
 monitoring:
   podMonitor: true

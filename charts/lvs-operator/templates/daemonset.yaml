@@ -54,6 +54,29 @@ spec:
           type: spc_t
         seccompProfile:
           type: RuntimeDefault
+      {{- with .Values.director.connectionTableBits }}
+      # It exits with 0 even if it cannot write. With --version first, so does an image that lacks the command.
+      initContainers:
+      - name: size-table
+        image: {{ include "lvs-operator.image" $ | quote }}
+        imagePullPolicy: {{ $.Values.image.pullPolicy }}
+        command: [/director, size-table]
+        args:
+        - --version
+        - --bits={{ int . }}
+        - --modprobe-dir=/host/run/modprobe.d
+        resources:
+          {{- toYaml $.Values.director.resources | nindent 10 }}
+        securityContext:
+          runAsUser: 0
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities:
+            drop: [ALL]
+        volumeMounts:
+        - name: modprobe
+          mountPath: /host/run/modprobe.d
+      {{- end }}
       containers:
       - name: director
         image: {{ include "lvs-operator.image" . | quote }}
@@ -168,3 +191,10 @@ spec:
         hostPath:
           path: /run/lvs-operator
           type: DirectoryOrCreate
+      {{- if .Values.director.connectionTableBits }}
+      # A file here can make modprobe run any command as root, so only the init container mounts it.
+      - name: modprobe
+        hostPath:
+          path: /run/modprobe.d
+          type: DirectoryOrCreate
+      {{- end }}

@@ -9,6 +9,12 @@
 {{- end -}}
 {{- end -}}
 
+{{- with .Values.director.connectionTableBits -}}
+{{- if or (lt (int .) 8) (gt (int .) 20) -}}
+{{- fail (printf "director.connectionTableBits is %d, but must be from 8 to 20, or 0. It is an exponent: 20 gives 1,048,576 buckets. For more, see docs/guides/sizing.md#size-the-connection-table." (int .)) -}}
+{{- end -}}
+{{- end -}}
+
 {{- /*
 No registry has the default image, but nodes can import it. Only the cluster shows whether they have, so helm template,
 in which lookup returns nothing, accepts it.

@@ -72,6 +72,11 @@ func componentItems(f *Facts, in *Installation) []checklistItem {
 			when(!hasOtherBPF && in.runsWithout(cluster.Agent, "--flow-cache"), "the agents"),
 		},
 		{
+			"director.connectionTableBits", "the IPVS table is so small that many connections slow all traffic of the node; " +
+				"set it to 20 and reboot, or see " + sizingGuide,
+			f.smallTables(),
+		},
+		{
 			"monitoring.podMonitor", "has no PodMonitor; set it to true, unless Prometheus finds the pods in another way",
 			when(in.LacksPodMonitor, namespace),
 		},

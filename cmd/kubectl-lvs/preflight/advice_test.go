@@ -66,6 +66,12 @@ func policyFrom(peer networkingv1.NetworkPolicyPeer) func(site) {
 	}
 }
 
+func buckets(count int64) func(site) {
+	return func(s site) {
+		s.Directors = []v1alpha1.Director{{Status: v1alpha1.DirectorStatus{ConnectionTableSize: count}}}
+	}
+}
+
 func TestAdvise(t *testing.T) {
 	byLabel := policyFrom(networkingv1.NetworkPolicyPeer{PodSelector: &metav1.LabelSelector{}})
 	for i, tc := range []struct {
@@ -76,6 +82,9 @@ func TestAdvise(t *testing.T) {
 		{changes{noCache}, "flowCache.enabled"},
 		{changes{noCache, ciliumProxy}, ""},
 		{changes{func(s site) { s.in.Pods.Items = nil }}, ""},
+		{changes{buckets(4096)}, "director.connectionTableBits"},
+		{changes{buckets(1 << 16)}, ""},
+		{changes{buckets(0)}, ""},
 		{changes{func(s site) { s.in.LacksPodMonitor = true }}, "monitoring.podMonitor"},
 		{changes{func(s site) { s.in.LacksPrometheusRule = true }}, "monitoring.prometheusRule"},
 		{changes{func(s site) { s.manager.Args = nil }}, "services.withoutClass"},

@@ -12,8 +12,15 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
-// maxEntriesPerBucket is also the threshold of the alert LVSHashTableTooSmall.
-const maxEntriesPerBucket = 4
+const (
+	// maxEntriesPerBucket is also the threshold of the alert LVSHashTableTooSmall.
+	maxEntriesPerBucket = 4
+	// defaultBuckets is the size on most kernels. About 140 new TCP connections per second reach the threshold.
+	defaultBuckets = 1 << 12
+	// maxPortableBits is the most that the chart allows. Before Linux 6.5, a higher value selects the default.
+	maxPortableBits = 20
+	sizingGuide     = "docs/guides/sizing.md#size-the-connection-table"
+)
 
 // ConnectionTable is the IPVS hash table of a director.
 type ConnectionTable struct {
@@ -47,7 +54,19 @@ func (f *Facts) connectionTables() (Status, string) {
 	if fullest.Entries <= maxEntriesPerBucket*fullest.Buckets {
 		return OK, message
 	}
-	const usualBits = 20
-	return Warning, fmt.Sprintf(`%s; add "options ip_vs conn_tab_bits=%d" to /etc/modprobe.d on each director, and reboot`,
-		message, max(usualBits, bits.Len64(uint64(fullest.Entries))-1))
+	needed := max(maxPortableBits, bits.Len64(uint64(fullest.Entries))-1)
+	message = fmt.Sprintf("%s; set conn_tab_bits=%d on each director as in %s, and reboot", message, needed, sizingGuide)
+	if needed > maxPortableBits {
+		message += fmt.Sprintf("; before Linux 6.5, the maximum is %d", maxPortableBits)
+	}
+	return Warning, message
+}
+
+// smallTables names directors whatever their load, because a change needs reboots.
+func (f *Facts) smallTables() (names []string) {
+	for i := range f.Directors {
+		size := f.Directors[i].Status.ConnectionTableSize
+		names = append(names, when(size > 0 && size <= defaultBuckets, "Director "+f.Directors[i].Name)...)
+	}
+	return names
 }

@@ -1,0 +1,35 @@
+package ipvs
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+)
+
+// The values of the module parameter conn_tab_bits that all kernels accept. Before Linux 6.5, others select the default.
+const (
+	MinTableBits = 8
+	MaxTableBits = 20
+)
+
+// optionsFile sorts before every name that starts with a letter, a digit, "_" or "-". kmod reads the files of all its
+// directories in byte order of their names, and then the kernel command line. The last value of a parameter wins.
+const optionsFile = "+lvs-operator.conf"
+
+// WriteTableBits makes modprobe load ip_vs with 2^bits buckets, unless the host's own configuration has another
+// value. dir is a modprobe.d directory. It has no effect on a module that is loaded or built in.
+func WriteTableBits(dir string, bits int) error {
+	text := fmt.Sprintf("# Written by lvs-operator. Any other file overrides it.\noptions ip_vs conn_tab_bits=%d\n", bits)
+	// A truncated option could keep the module from loading. modprobe ignores the draft, because of its suffix.
+	file := filepath.Join(dir, optionsFile)
+	draft := file + ".new"
+	if err := os.WriteFile(draft, []byte(text), 0o644); err != nil {
+		_ = os.Remove(draft) // It may not exist.
+		return err
+	}
+	if err := os.Rename(draft, file); err != nil {
+		return errors.Join(err, os.Remove(draft))
+	}
+	return nil
+}
