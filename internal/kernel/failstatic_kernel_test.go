@@ -134,21 +134,22 @@ func TestLoneKernelAnswersFirstRequests(t *testing.T) {
 		r.want("a request after a stray announcement", request, reply)
 
 		r.want("a successor's announcement", ethernet.GratuitousTo(s.MAC, r.mac, r.vip, 0))
+		r.want("a request after a takeover", request)
+		r.want("a repeated request after a takeover", request)
+
+		r.must(tables.SetLone("eth0", vips, nil))
+		r.want("a request after the process has returned", request, reply)
 		r.must(tables.Arm("eth0", vips, time.Hour))
 		s.Directors = nil
 		r.must(tables.Install(s))
-		r.want("a request that the successor would answer", request)
+		r.want("a director's probe", ethernet.Request(r.mac, r.from, r.vip))
+		r.want("a request that the other director may answer", request)
 		r.want("a repeated request", request, reply)
+		r.want("an announcement after a probe", ethernet.Gratuitous(r.mac, r.vip)[0])
+		r.want("a request after that announcement", request)
 
-		other := newRequester(t, network.Host(), r.from.Next(), r.vip.Next())
-		vips = []netip.Addr{other.vip}
-		request, reply = ethernet.Directed(other.mac, other.from, other.vip, s.MAC), other.reply(s.MAC, 0)
 		r.must(tables.SetLone("eth0", vips, nil))
-		other.want("a director's probe", ethernet.Request(other.mac, other.from, other.vip))
-		other.want("a request after a probe", request)
-		r.must(tables.SetLone("eth0", vips, nil))
-		other.want("a request after the process has returned", request, reply)
 		r.must(tables.SetLone("eth0", nil, vips))
-		other.want("a request after the removal", request)
+		r.want("a request after the removal", request)
 	}
 }

@@ -115,19 +115,10 @@ func TestLoneKernel(t *testing.T) {
 	t.Log("a second director takes over from the dead one")
 	second := p.AddDirector(t)
 	p.AwaitHolder(t, second)
-	awaitOutput(t, time.Minute, second.Name, armedVIPs, webVIP6, true)
-	time.Sleep(5 * time.Second)
-	for _, vip := range loneVIPs {
-		rigtest.Sh(t, node.Name, "nft get element netdev lvs-operator-failstatic-eth0 contested"+versionOf(vip)+" { "+vip+" }")
+	for version, vip := range map[string]string{"4": webVIP, "6": webVIP6} {
+		awaitOutput(t, 10*time.Second, node.Name, "nft list set netdev lvs-operator-failstatic-eth0 lone"+version, vip, false)
 	}
 	awaitOnlyResponder(t, webVIP, second)
-}
-
-func versionOf(address string) string {
-	if netip.MustParseAddr(address).Is4() {
-		return "4"
-	}
-	return "6"
 }
 
 // TestLoneDirectorChangesVersion upgrades the only director and rolls it back, while clients keep resolving the VIPs.

@@ -120,7 +120,7 @@ func TestIPv6OnlyOnTheUplink(t *testing.T) {
 	t.Log("without a standby, it serves IPv4")
 	standby.Director.Stop(t)
 	r.AwaitHolder(t, active)
-	awaitExplanation(t, r, "six", "disable_ipv6")
+	awaitExplanation(t, r, "six", "has no address of the VIP's IP family")
 	awaitPods(t, webVIP, 2)
 	rigtest.Must(t, active.Director.Ready(t.Context()))
 

@@ -15,10 +15,10 @@ import (
 // A director without a standby has nobody to wait for, so its kernel answers the first request. Only the
 // chains classify4 and classify6 lead to these rules. 0.6.0 replaces those chains, which disables them.
 var (
-	// lone holds the VIPs that no other director could announce. The kernel never removes one.
+	// lone holds the VIPs that no other director could announce. They do not expire.
 	lone = set{name: "lone"}
-	// contested holds those for which another director has appeared. They get an answer only to a repeated
-	// request, so that the kernel of a dead director does not compete with a successor.
+	// contested holds those for which another director has appeared. Like armed VIPs, they get an answer only to a
+	// repeated request, and an announcement ends that. The kernel of a dead director thus yields to a successor.
 	contested = set{name: "contested"}
 
 	loneChain        = nft.ChainSpec{Name: "lone"}
@@ -39,11 +39,15 @@ func loneChains(table *nftables.Table, s Settings) []nft.Chain {
 }
 
 // A director sends each announcement to its peers by unicast too, and probes for other owners. Any other
-// host's announcement is a broadcast, and changes nothing.
+// host's announcement is a broadcast.
 func isUnicast() nft.Expr { return nft.PacketType.Is(unix.PACKET_HOST) }
 
 func contest(f nft.Family, vip nft.AddressField) nft.Expr {
-	return nft.All(nft.SkipInCopies(), vip.AddTo(contested.of(f), nft.DefaultTimeout), nft.Return())
+	return nft.All(nft.SkipInCopies(), vip.AddTo(contested.of(f), nft.DefaultTimeout))
+}
+
+func yieldIfContested(f nft.Family, vip nft.AddressField) nft.Expr {
+	return nft.All(nft.SkipInCopies(), vip.In(contested.of(f)), vip.DeleteFrom(lone.of(f)))
 }
 
 func classifyLoneARP(s Settings) []nft.Rule {
@@ -51,8 +55,9 @@ func classifyLoneARP(s Settings) []nft.Rule {
 	return []nft.Rule{
 		nft.NewRule("a standby points to this node", arpSenderMAC.Is(s.MAC[:]), nft.Return()),
 		nft.NewRule("announced by a director", isUnicast(), isAnnouncement, contest(nft.IPv4, arpSenderIP)),
+		nft.NewRule("announced by a successor", isAnnouncement, yieldIfContested(nft.IPv4, arpSenderIP)),
 		nft.NewRule("announced by another host", isAnnouncement, nft.Return()),
-		nft.NewRule("probe of a director", arpTargetMAC.Is(ethernet.ProbeMAC[:]), contest(nft.IPv4, arpTargetIP)),
+		nft.NewRule("probe of a director", arpTargetMAC.Is(ethernet.ProbeMAC[:]), contest(nft.IPv4, arpTargetIP), nft.Return()),
 		nft.NewRule("request", arpOperation.Is(uint16(ethernet.ARPRequest)), loneRequestChain.For(nft.IPv4).Goto()),
 	}
 }
@@ -60,8 +65,9 @@ func classifyLoneARP(s Settings) []nft.Rule {
 func classifyLoneNDP() []nft.Rule {
 	return slices.Concat([]nft.Rule{
 		nft.NewRule("announced by a director", isUnicast(), isAdvertisement(), contest(nft.IPv6, ndpTarget)),
+		nft.NewRule("announced by a successor", isAdvertisement(), yieldIfContested(nft.IPv6, ndpTarget)),
 		nft.NewRule("no solicitation", nft.Not(isSolicitation()), nft.Return()),
-		nft.NewRule("probe of a director", flowLabel.Is(ethernet.ProbeFlowLabel), contest(nft.IPv6, ndpTarget)),
+		nft.NewRule("probe of a director", flowLabel.Is(ethernet.ProbeFlowLabel), contest(nft.IPv6, ndpTarget), nft.Return()),
 	}, selectSolicitations(loneRequestChain))
 }
 
@@ -73,8 +79,8 @@ func answerUnlessContested(f nft.Family, target nft.AddressField) []nft.Rule {
 	return slices.Concat([]nft.Rule{first}, awaitRepetition(f, target), []nft.Rule{last})
 }
 
-// SetLone makes the kernel answer every request for the VIPs in add, without a time limit and whoever announces
-// them. It forgets that another director has appeared. For the VIPs in remove, only Arm applies again.
+// SetLone makes the kernel answer every request for the VIPs in add, without a time limit, until another director
+// takes over. It forgets that one has appeared. For the VIPs in remove, only Arm applies again.
 func (t Tables) SetLone(link string, add, remove []netip.Addr) error {
 	if len(add)+len(remove) == 0 {
 		return nil

@@ -35,7 +35,7 @@ func (s set) in(table *nftables.Table, f nft.Family) *nftables.Set {
 		key = nftables.MustConcatSetType(f.AddressType, nftables.TypeEtherAddr)
 	}
 	created := f.NewSet(table, s.name, key)
-	created.Dynamic = s != lone
+	created.Dynamic = true
 	created.HasTimeout = s.timeout > 0
 	created.Timeout = s.timeout
 	return created
