@@ -87,7 +87,7 @@ func BootManaged(t *testing.T, host network.Host, daemon NetworkDaemon) *Systemd
 	s.Sh(t, fmt.Sprintf(start, host.Addresses[1]))
 	Eventually(t, 2*time.Minute, func() error {
 		state := Sh(t, host.Name, "ip -4 route show default; ip -6 route show default; ip -6 address show dev eth0")
-		if strings.Count(state, "default via") < 2 || strings.Contains(state, "tentative") {
+		if strings.Count(state, " via ") < 2 || strings.Contains(state, "tentative") {
 			return fmt.Errorf("%s lacks a default route, or has a tentative address:\n%s", host.Name, state)
 		}
 		return nil
