@@ -108,9 +108,9 @@ func (f *Forwarder) planEgress(
 		view.Addresses = append(view.Addresses, prefix.Addr())
 	}
 	view.Mark = func(own netip.Addr) uint32 { return f.markFor(hop, own) }
-	view.Obstacle = func(pool string) string {
+	view.Obstacle = func(pool string, vip netip.Addr) string {
 		f.monitors.cilium.poll(ctx, f.Live, f.Now())
-		return cmp.Or(f.monitors.cilium.problem, e.Node.Obstacle(), in.olderDirector(pool))
+		return cmp.Or(f.monitors.cilium.problem, e.Node.Obstacle(), in.directorsObstacle(pool, vip))
 	}
 	node := egress.ForNode(e.grants, view)
 	if len(node.Owners) > 0 {
@@ -118,21 +118,6 @@ func (f *Forwarder) planEgress(
 	}
 	e.Node.SetPlan(node)
 	return node.Reports
-}
-
-// olderDirector describes a director of the pool that would drop replies, or returns "".
-func (in *inputs) olderDirector(pool string) string {
-	var names []string
-	for i := range in.directors {
-		d := &in.directors[i]
-		if d.Spec.DirectorPoolName == pool && mayForward(d) && !slices.Contains(d.Status.Capabilities, v1alpha1.CapabilityEgress) {
-			names = append(names, d.Name)
-		}
-	}
-	if len(names) == 0 {
-		return ""
-	}
-	return "director " + slices.Min(names) + " does not support egress; upgrade it"
 }
 
 // internalAddresses adds the addresses of nodes, VIPs and the API server to a list, and sorts it. Any tenant can write

@@ -62,6 +62,8 @@ type probe struct {
 
 const (
 	localClientsImpact = "pods and processes of this node cannot connect to VIPs reliably"
+	dupImpact          = "connections that this director does not know are reset after a takeover, " +
+		"and pods do not connect from the VIPs that it announces"
 	// LastHopImpact describes what a node loses without the table of package lasthop.
 	LastHopImpact = "the node forwards nothing to its pods by the method Node"
 )
@@ -86,8 +88,8 @@ func probes() []probe {
 			"and a pod cannot reach itself through a VIP", probeRule(inet, Masquerade())},
 		{ModuleSocket, ModuleNFTables, "socket lookups: connections are reset while another program has deleted their IPVS service, " +
 			"and those of services with firewall marks may not survive a takeover", probeRule(inet, SocketIsWildcard())},
-		{ModuleDup4, ModuleNFTables, "the relay for IPv4: connections that this director does not know are reset after a takeover", probeDup(IPv4)},
-		{ModuleDup6, ModuleNFTables, "the relay for IPv6: connections that this director does not know are reset after a takeover", probeDup(IPv6)},
+		{ModuleDup4, ModuleNFTables, "the relay and egress for IPv4: " + dupImpact, probeDup(IPv4)},
+		{ModuleDup6, ModuleNFTables, "the relay and egress for IPv6: " + dupImpact, probeDup(IPv6)},
 		{
 			ModuleNumgen, ModuleNFTables, "round robin among the pods of this node: a hash of the client's address chooses the pod",
 			probeRule(inet, RoundRobin(2).number.Exists()),
