@@ -12,9 +12,11 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// addLocation adds the note on a VIP, and marks its services as unreachable if its interface has failed.
+// addLocation adds the note and the filters of a VIP, and marks its services as unreachable if its interface has failed.
 func addLocation(address *conditions.Address, at director.Location, node string) {
 	address.Note = at.Note
+	address.Filtered = at.Filtered.Services
+	address.FilteredEgress = at.Filtered.Egress
 	if at.Fault.Kind < state.Silent {
 		return
 	}

@@ -92,13 +92,11 @@ func (e *Egress) updateGrants(ctx context.Context, in *inputs, readLive func() (
 	return wait, err
 }
 
-// planEgress passes the plan to the EgressNode, and returns the reports that hold once the kernel has it.
-func (f *Forwarder) planEgress(
-	ctx context.Context, in *inputs, hop netstate.LastHop, next nodeplan.Plan,
-) map[types.NamespacedName]v1alpha1.NodeEgress {
+// planEgress passes the plan to the EgressNode, and returns it. Its reports hold once the kernel has it.
+func (f *Forwarder) planEgress(ctx context.Context, in *inputs, hop netstate.LastHop, next nodeplan.Plan) egress.Node {
 	e := &f.Egress
 	if e.Node == nil {
-		return nil
+		return egress.Node{}
 	}
 	view := egress.View{Name: in.node, Pods: in.planPods, Endpoints: next.Endpoints, Held: e.applied}
 	if e.applied == nil {
@@ -117,7 +115,7 @@ func (f *Forwarder) planEgress(
 		node.Rules.Internal = in.internalAddresses(slices.Collect(maps.Keys(node.Owners)))
 	}
 	e.Node.SetPlan(node)
-	return node.Reports
+	return node
 }
 
 // internalAddresses adds the addresses of nodes, VIPs and the API server to a list, and sorts it. Any tenant can write
@@ -157,9 +155,13 @@ func (in *inputs) readAPIServers(ctx context.Context, reader client.Reader) erro
 	return nil
 }
 
-// reports returns the applied reports with the results of the node's own tests, sorted.
-func (e *Egress) reports() (reports []v1alpha1.NodeEgress) {
+// reports returns the applied reports with the results of the node's own tests, sorted. Those tests pass a reverse path
+// filter, because their packets do not come from a remote server.
+func (e *Egress) reports(filters map[types.NamespacedName]string) (reports []v1alpha1.NodeEgress) {
 	for name, report := range e.applied {
+		if report.Reason == "" && filters[name] != "" {
+			report.Reason, report.Message = v1alpha1.ReasonReversePathFiltered, filters[name]
+		}
 		if report.Reason == "" {
 			report.Reason, report.Message = e.Node.Problem(name)
 		}

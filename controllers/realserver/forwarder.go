@@ -49,6 +49,9 @@ type Replies interface {
 	Uplinks() []string
 	// LinkOf returns the one of Uplinks that has an address of the node, or "".
 	LinkOf(netip.Addr) string
+	// Filter describes a reverse path filter that drops the IPv6 packets of remote clients on one of Uplinks, or on
+	// netstate.TunnelLink6. It returns "" if there is none.
+	Filter(ctx context.Context, link string) (string, error)
 }
 
 // Forwarder programs the last hop: the node forwards traffic from directors to the pods that
@@ -79,10 +82,11 @@ type Forwarder struct {
 	monitors  monitors
 }
 
-// monitors detect that the replies of pods are lost.
+// monitors detect that the traffic of pods is lost.
 type monitors struct {
 	cilium    ciliumMonitor
 	conntrack conntrackMonitor
+	filters   filterMonitor
 }
 
 // lastSync is the result of the last successful sync.
@@ -123,14 +127,14 @@ func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, s
 	hop.Vacated = f.vacancies.update(in, next, f.Now())
 	tunnelErr := f.prepareRoutes(ctx, in, &hop, tunneled)
 	f.markOwnReplies(hop, next.ReachedAt)
-	reports := f.planEgress(ctx, forEgress, hop, next)
+	outgoing := f.planEgress(ctx, forEgress, hop, next)
 	if err := f.LastHop.Set(ctx, hop); err != nil {
 		return 0, errors.Join(err, tunnelErr)
 	}
 	if tunnelErr != nil {
 		dropWithoutTunnel(&next, hop, in.servers)
 	}
-	f.Egress.applied = reports
+	f.Egress.applied = outgoing.Reports
 	f.last.applied = next
 	f.last.capabilities = in.capabilities
 	f.last.programmed = true
@@ -138,7 +142,8 @@ func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, s
 		f.OnApplied(next)
 	}
 
-	wait := soonest(guardWait, egressWait, lingerWait, next.Next)
+	filterWait := f.monitors.filters.poll(ctx, f.Replies, hop, outgoing, f.Now())
+	wait := soonest(guardWait, egressWait, lingerWait, filterWait, next.Next)
 	if len(f.checks.presumedUp) > 0 && f.Now().Before(startupEnd) {
 		wait = soonest(wait, startupPollInterval)
 	}
@@ -226,8 +231,9 @@ func (f *Forwarder) outcome() conditions.NodeOutcome {
 		Capabilities: f.last.capabilities,
 		Tracking:     f.monitors.conntrack.status(f.Now()),
 		Unnumbered:   f.Replies.Unnumbered(),
-		Egress:       f.Egress.reports(),
+		Egress:       f.Egress.reports(f.monitors.filters.egress),
 	}
+	outcome.Tracking.Filter = f.monitors.filters.services
 	for name := range f.last.applied.VirtualServers {
 		outcome.ForwardedVirtualServers = append(outcome.ForwardedVirtualServers, name.String())
 	}

@@ -248,6 +248,14 @@ func TestUnhealthyPodGetsNoConnections(t *testing.T) {
 type fakeReplies struct {
 	networks []netip.Prefix
 	links    []string
+	// filters holds the result of Filter for each interface, and reads counts its calls.
+	filters map[string]string
+	reads   int
+}
+
+func (f *fakeReplies) Filter(_ context.Context, link string) (string, error) {
+	f.reads++
+	return f.filters[link], nil
 }
 
 func (*fakeReplies) Unnumbered() []netip.Prefix { return nil }

@@ -82,7 +82,7 @@ func (w statusWriter) emitEvents(node *v1alpha1.RealServerNode, updated []metav1
 			w.events.Eventf(node, nil, corev1.EventTypeWarning, after.Reason, "Prepare", "%s", after.Message)
 		case before.Reason == v1alpha1.ReasonCRIUnavailable:
 			w.events.Eventf(node, nil, corev1.EventTypeNormal, "CRIAvailable", "Prepare", "the container runtime is available again")
-		case before.Reason == v1alpha1.ReasonAnswersLost, before.Reason == v1alpha1.ReasonTrackingTableFull:
+		case before.Type == v1alpha1.ConditionConnectionsTracked && before.Status == metav1.ConditionFalse:
 			w.events.Eventf(node, nil, corev1.EventTypeNormal, after.Reason, "Prepare", "%s", after.Message)
 		}
 	}

@@ -283,6 +283,7 @@ func (p *Planner) plan(ctx context.Context, site Site, key netstate.Key) (progre
 	s.LocalNode.Reach = p.recordRoutes(site.Reach, &result.routed)
 	result.desired, result.rejections = plan.For(s)
 	result.egress = egress.AddReturns(&s, &result.desired)
+	result.filtered = filteredNodes(s.Nodes, &result.desired)
 	result.routed = slices.Clone(result.routed) // Drop the spare capacity, since the slice is retained.
 	for _, rejection := range result.rejections {
 		log.FromContext(ctx).V(1).Info("VirtualServer rejected", "virtualServer", rejection.VirtualServer, "reason", rejection.Reason)

@@ -249,6 +249,7 @@ func (r *Reporter) outcome(vs *v1alpha1.VirtualServer) (conditions.Outcome, bool
 		address := r.Director.Address(key.Addr)
 		address.Desired = stored.desired
 		address.Egress = stored.egress[client.ObjectKeyFromObject(vs)]
+		address.FilteredNodes = stored.filtered
 		outcome.Addresses[key.Addr] = address
 	}
 	return outcome, true

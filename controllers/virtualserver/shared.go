@@ -14,6 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/egress"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // Site describes the node that a plan is for.
@@ -69,6 +70,8 @@ type storedPlan struct {
 	rejections []plan.Rejection
 	egress     map[types.NamespacedName]egress.Report
 	versions   []version
+	// filtered is the result of filteredNodes.
+	filtered map[netstate.ServiceKey]telemetry.Filter
 	// routed are the addresses whose routes the plan used.
 	routed []netip.Addr
 }

@@ -51,6 +51,9 @@ func egressProblems(in Outcome) (problems []*admission.Denial, hasPods bool) {
 			}
 		}
 		problems = append(problems, report.Problems...)
+		if filter := FilterFailure(in.Addresses[addr].FilteredEgress); filter.isSet() && len(report.Probes) > 0 {
+			problems = append(problems, &admission.Denial{Reason: filter.Reason, Message: filter.Message})
+		}
 	}
 	return problems, hasPods
 }

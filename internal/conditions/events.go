@@ -57,7 +57,7 @@ func Events(old, desired v1alpha1.VirtualServerStatus) []Event {
 	case !readyChanged || ready.Reason == v1alpha1.ReasonNotAccepted || ready.Reason == v1alpha1.ReasonNotProgrammed:
 	case ready.Status == metav1.ConditionTrue && hadLostQuorum(old):
 		events = append(events, quorumRegained(ready))
-	case len(servers) == 0 || ready.Reason == v1alpha1.ReasonQuorumLost || ready.Reason == v1alpha1.ReasonChecksOverruled:
+	case len(servers) == 0 || ready.Reason == v1alpha1.ReasonQuorumLost || ready.Reason == v1alpha1.ReasonReversePathFiltered || warns(ready):
 		events = append(events, conditionEvent(ready))
 	}
 	if moved := moves(old, desired); len(moved) > 0 {
@@ -88,10 +88,15 @@ func changed(old, desired v1alpha1.VirtualServerStatus, kind string) (metav1.Con
 
 func conditionEvent(condition metav1.Condition) Event {
 	event := Event{Warning, condition.Reason, shorten(condition.Message, maxNoteLength)}
-	if condition.Status == metav1.ConditionTrue && condition.Reason != v1alpha1.ReasonChecksOverruled {
+	if condition.Status == metav1.ConditionTrue && !warns(condition) {
 		event.Type = Normal
 	}
 	return event
+}
+
+// warns reports whether a condition describes a problem although it is True.
+func warns(condition metav1.Condition) bool {
+	return condition.Reason == v1alpha1.ReasonChecksOverruled || condition.Reason == v1alpha1.ReasonLocalClientsFiltered
 }
 
 func quorumRegained(ready metav1.Condition) Event {

@@ -73,6 +73,8 @@ type Tracking struct {
 	Unanswered uint64
 	// Entries and Limit are the current and maximum size of the table; 0 if unknown.
 	Entries, Limit int
+	// Filter describes a reverse path filter that drops IPv6 packets for the node's pods, or is empty.
+	Filter string
 }
 
 // full reports whether the table is at least 80% full.
@@ -166,6 +168,8 @@ func (s *conditionSet) tracked(how Tracking) {
 	case how.full():
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonTrackingTableFull, fmt.Sprintf(
 			"the conntrack table (%d entries) is at least 80%% full; raise net.netfilter.nf_conntrack_max", how.Limit))
+	case how.Filter != "":
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonReversePathFiltered, how.Filter)
 	case how.Unanswered > 0:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonAnswersLost,
 			"replies from the node's pods are not leaving the node with the VIP as source; check whether the network plugin routes them another way, or a NetworkPolicy or firewall drops them")

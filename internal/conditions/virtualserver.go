@@ -18,6 +18,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/egress"
 	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // Outcome is the input for a VirtualServer's status, from the reporting director.
@@ -56,6 +57,10 @@ type Address struct {
 	Refused map[netstate.ServiceKey]Failure
 	// Dropped holds the services whose clients cannot reach the active director, by unmarked key.
 	Dropped map[netstate.ServiceKey]Failure
+	// Filtered holds the reverse path filter of the reporting director, by unmarked key, and FilteredNodes those
+	// that agents report. FilteredEgress is the director's filter if it drops the replies for its own pods.
+	Filtered, FilteredNodes map[netstate.ServiceKey]telemetry.Filter
+	FilteredEgress          telemetry.Filter
 	// Broken holds the NAT destinations whose connections fail although their checks may pass.
 	Broken map[netstate.DestinationKey]NATFailure
 	// Note is appended to the message of the condition Programmed while that is True.
@@ -95,6 +100,7 @@ func VirtualServer(in Outcome) v1alpha1.VirtualServerStatus {
 	if dropped := cmp.Or(in.dropped(), survey.broken); dropped.isSet() && ready.status == metav1.ConditionTrue {
 		ready = notReady(dropped.Reason, dropped.Message)
 	}
+	ready = in.withFilters(ready)
 	// helm --wait must not wait for Ready if the next step is the user's.
 	prepared := in.ControlPlane && set.handoverReady(in).Status == metav1.ConditionTrue
 	if !prepared || accepted.Status == metav1.ConditionTrue {

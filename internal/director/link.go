@@ -77,7 +77,8 @@ func (s *session) newLink(name string) (link, error) {
 	}
 	l.checks = &vipcheck.Link{
 		Network: l.network, Connect: s.director.cfg.Network.Connect, Firewall: s.firewall.FindChain,
-		Origin: func() (vipprobe.Prober, bool) { return selfcheck.Origin(s.env, name) },
+		Origin:      func() (vipprobe.Prober, bool) { return selfcheck.Origin(s.env, name) },
+		ReversePath: s.firewall.ReversePath.OfService,
 	}
 	return l, nil
 }

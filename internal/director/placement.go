@@ -10,6 +10,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director/report"
+	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/director/vipcheck"
@@ -176,6 +177,8 @@ type Location struct {
 	Fault state.Fault
 	// Unreachable is why clients cannot reach the address while this director is active.
 	Unreachable conditions.Failure
+	// Filtered is the address's traffic that a reverse path filter on the node drops.
+	Filtered selfcheck.Filtered
 }
 
 // Locate returns the Location of an address, or the zero value without a pool.
@@ -187,6 +190,7 @@ func (d *Director) Locate(vip netip.Addr) Location {
 	view := s.env.View()
 	desired, _ := d.Plans.Plan(netstate.Key{Addr: vip})
 	at := Location{Fault: view.FaultOf(vip), Unreachable: report.Unreachable(view, s.routes.Status(), vip, desired.RackNetwork)}
+	at.Filtered = s.firewall.ReversePath.Of(vip)
 	if !view.Routed(vip) {
 		at.Note = uplink.Misplaced(view.Placement, vip)
 	}

@@ -49,6 +49,8 @@ type Node struct {
 	Pods map[types.UID]struct{}
 	// Problem is why the node cannot forward at all, or empty.
 	Problem string
+	// Filter describes a reverse path filter that drops IPv6 packets for the node's pods. It affects only statuses.
+	Filter string
 	// ServiceDNAT means that its agent has enabled v1alpha1.CapabilityServiceDNAT.
 	ServiceDNAT bool
 	// PortRanges means that its agent has v1alpha1.CapabilityPortRanges.

@@ -38,6 +38,8 @@ type Probe struct {
 	Through Reply `json:"through,omitempty"`
 	// Firewall is the announcing director's own chain that appears to drop packets for the target.
 	Firewall *Chain `json:"firewall,omitempty"`
+	// ReversePath is the director's own filter that drops traffic of the target.
+	ReversePath Filter `json:"reversePath,omitzero"`
 	// Servers covers those that get new connections.
 	Servers []ServerProbe `json:"servers,omitempty"`
 	// ForwardingDisabled is set by an agent whose node does not forward the VIP's address family.

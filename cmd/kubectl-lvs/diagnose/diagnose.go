@@ -4,7 +4,8 @@
 // Start with Run, which gathers the evidence. The steps that evaluate it do no I/O: allocation.go
 // and admission.go cover the API objects, director.go and routes.go the way into IPVS, servers.go the real
 // servers, lasthop.go the nodes and the replies, and hosts.go NAT and TUN. policy.go and racks.go add BGP's settings.
-// egress.go follows the connections that pods open. Live data takes precedence over a status,
+// egress.go follows the connections that pods open, and reversepath.go reports IPv6 filters.
+// Live data takes precedence over a status,
 // which can be stale.
 package diagnose
 
@@ -152,8 +153,12 @@ func (e *evidence) follow() Path {
 		}
 		path.add(step.name, step.evaluate())
 		if path.Status == Failed {
-			break
+			return path
 		}
+	}
+	// This is last, so that it hides no fault that affects all clients now.
+	if f, filtered := filteredElsewhere(e); filtered {
+		path.add("reverse path", f)
 	}
 	return path
 }

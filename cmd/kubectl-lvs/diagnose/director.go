@@ -157,6 +157,9 @@ func (e *evidence) firewall() finding {
 	} else if len(ranges) > 0 && !iprange.ParseAll(ranges).Contains(e.client) {
 		return e.clientNotAllowed()
 	}
+	if f, filtered := filteredClients(e); filtered {
+		return f
+	}
 	reply, from := e.through()
 	probe, probed := e.probes[directorOn(e.active)]
 	// A connection also fails if the server that IPVS selects is broken.

@@ -106,6 +106,8 @@ const (
 	sectionNAT        = "nat-or-a-tunnel-does-not-work"
 	sectionEgress     = "pods-do-not-connect-from-the-vip"
 	sectionReplies    = "replies-do-not-reach-the-client"
+
+	sectionReversePath = "a-firewall-drops-ipv6-traffic"
 )
 
 // finding is what a step returns.

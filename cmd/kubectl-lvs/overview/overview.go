@@ -109,6 +109,10 @@ func directorOf(state *cluster.State, object *v1alpha1.Director) Director {
 			d.Problem = cmp.Or(d.Problem, c.Reason+": "+c.Message)
 		}
 	}
+	if c := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionInterfacesReady); c != nil &&
+		(c.Reason == v1alpha1.ReasonReversePathFiltered || c.Reason == v1alpha1.ReasonLocalClientsFiltered) {
+		d.Problem = cmp.Or(d.Problem, c.Reason+": "+c.Message)
+	}
 	switch {
 	case state.SeesPods && state.Pod(cluster.Director, d.Name) == nil:
 		d.Role, d.Problem = Down, "its pod is not running"

@@ -47,6 +47,7 @@ func (i *Inspector) Probe(ctx context.Context, port telemetry.Port) (result tele
 		wg.Go(func() { result.Servers[n] = p.server(ctx, &servers[n]) })
 	}
 	wg.Go(func() { result.Through = p.through(ctx) })
+	result.ReversePath = p.link.ReversePath(port.Key())
 	var handshakes map[netip.Addr]telemetry.Handshakes
 	if port.Announced {
 		// The chain only explains other evidence, so an unreadable firewall does not fail the probe.

@@ -2,6 +2,7 @@
 // There are two kinds of evidence: peers connect to this director's services and report the result
 // by gossip (probe.go), and the director compares its own packet counters (counters.go). If either
 // shows drops, the director searches its firewall for the responsible chain. Start with Checker.Run.
+// reversepath.go finds the IPv6 traffic that a reverse path filter drops after IPVS.
 package selfcheck
 
 import (
@@ -58,6 +59,7 @@ type Connect func(
 
 // Store is the part of programmer.Store that a Checker uses.
 type Store interface {
+	Keys() []netstate.Key
 	Outcome(netstate.Key) (programmer.Outcome, bool)
 	Plan(netstate.Key) (plan.Desired, bool)
 }
@@ -81,6 +83,8 @@ type Dropped struct {
 
 // Checker checks the firewall for all links.
 type Checker struct {
+	ReversePath *ReversePath
+
 	env *state.Env
 	cfg Config
 
@@ -99,11 +103,14 @@ type Checker struct {
 
 // New returns a Checker.
 func New(env *state.Env, cfg Config) *Checker {
-	return &Checker{env: env, cfg: cfg, probes: map[probeKey]probeHistory{}}
+	return &Checker{ReversePath: newReversePath(env, cfg.Firewall, cfg.Store), env: env, cfg: cfg, probes: map[probeKey]probeHistory{}}
 }
 
 // Run checks until ctx ends.
 func (c *Checker) Run(ctx context.Context, network Network) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { c.ReversePath.run(ctx) })
 	var probedAt, countedAt time.Time
 	for wakeup.SleepUntilTick(ctx, retryInterval) {
 		if c.cfg.Publish != nil && (c.anyUnanswered() || time.Since(probedAt).Round(time.Second) >= probeInterval) {

@@ -26,6 +26,8 @@ type fakeWorker struct {
 	method                  netstate.Method
 }
 
+func (w *fakeWorker) Keys() []netstate.Key { return []netstate.Key{web.Key} }
+
 func (w *fakeWorker) Plan(netstate.Key) (plan.Desired, bool) { return plan.Desired{}, !w.withdrawn }
 
 func (w *fakeWorker) Outcome(netstate.Key) (programmer.Outcome, bool) {

@@ -31,6 +31,8 @@ type Link struct {
 	Connect func(context.Context, vipprobe.Prober, vipprobe.Director, []netstate.ServiceKey) ([]vipprobe.Result, error)
 	// Firewall returns the first chain of this node that appears to drop a service's packets, or nil.
 	Firewall func(context.Context, netstate.ServiceKey) (*telemetry.Chain, error)
+	// ReversePath returns the filter of this node that drops traffic of a service, or the zero Filter.
+	ReversePath func(netstate.ServiceKey) telemetry.Filter
 }
 
 // Checks runs the checks on the link to each host. They are inconclusive without one. The zero

@@ -7,6 +7,9 @@ import (
 
 // String names the chain in the terms of the nft command.
 func (c Chain) String() string {
+	if c.ReversePath {
+		return c.filterName()
+	}
 	if c.Legacy {
 		return fmt.Sprintf("possibly chain %s of iptables-legacy (%s)", c.Name, c.Family)
 	}
@@ -17,14 +20,23 @@ func (c Chain) String() string {
 // is safe, because the guard drops packets for ports without a service. For a reply, it allows
 // forwarding for the real server.
 func (c Chain) Advice(p Packet) string {
-	if p.Reply {
-		return "allow them: " + c.replyCommand(p)
+	switch {
+	case c.ReversePath:
+		instruction, command := c.filterRemedy(p)
+		return instruction + ": " + command
+	case p.Reply:
+		return "allow them: " + c.Command(p)
+	default:
+		return "allow traffic to the VIPs: " + c.Command(p)
 	}
-	return fmt.Sprintf("allow traffic to the VIPs on interface %s: %s", p.Interface, c.Command(p))
 }
 
-// Command returns the command of Advice.
+// Command returns the command of Advice. It allows a VIP on all interfaces, because the node's own pods are clients too.
 func (c Chain) Command(p Packet) string {
+	if c.ReversePath {
+		_, command := c.filterRemedy(p)
+		return command
+	}
 	if p.Reply {
 		return c.replyCommand(p)
 	}
@@ -38,16 +50,16 @@ func (c Chain) Command(p Packet) string {
 	}
 	switch {
 	case c.Manager == "ufw":
-		return fmt.Sprintf("ufw allow in on %s to %s", p.Interface, p.VIP)
+		return fmt.Sprintf("ufw allow to %s", p.VIP)
 	case c.Manager == "firewalld":
-		return fmt.Sprintf("firewall-cmd --permanent%s --add-rich-rule='rule family=%s destination address=%s accept' && firewall-cmd --reload",
-			c.zone(), family, p.VIP)
+		rule := fmt.Sprintf("rule family=%s destination address=%s accept", family, p.VIP)
+		return fmt.Sprintf("firewall-cmd --permanent --zone=%s --add-rich-rule='%s' && firewall-cmd --reload", c.zone(p.Interface), rule)
 	case c.Legacy:
-		return fmt.Sprintf("%s-legacy -I INPUT -i %s -d %s -j ACCEPT", iptables, p.Interface, p.VIP)
+		return fmt.Sprintf("%s-legacy -I INPUT -d %s -j ACCEPT", iptables, p.VIP)
 	case c.Table == "filter" && c.Family == ip:
-		return fmt.Sprintf("%s -I INPUT -i %s -d %s -j ACCEPT", iptables, p.Interface, p.VIP)
+		return fmt.Sprintf("%s -I INPUT -d %s -j ACCEPT", iptables, p.VIP)
 	default:
-		return fmt.Sprintf("nft insert rule %s %s %s iifname %s %s daddr %s accept", c.Family, c.Table, c.Name, p.Interface, ip, p.VIP)
+		return fmt.Sprintf("nft insert rule %s %s %s %s daddr %s accept", c.Family, c.Table, c.Name, ip, p.VIP)
 	}
 }
 
@@ -68,10 +80,11 @@ func (c Chain) replyCommand(p Packet) string {
 	}
 }
 
-// zone returns the --zone option of firewall-cmd if the chain belongs to a zone.
-func (c Chain) zone() string {
+// zone returns the firewalld zone of an interface, in the syntax of a shell. Since version 2, firewalld rejects
+// outside the zone's chain, which therefore does not name it. An interface without a zone uses the default one.
+func (c Chain) zone(link string) string {
 	if zone, ok := strings.CutPrefix(c.Name, "filter_IN_"); ok {
-		return " --zone=" + zone
+		return zone
 	}
-	return ""
+	return "$(firewall-cmd --get-zone-of-interface=" + link + " 2>/dev/null || firewall-cmd --get-default-zone)"
 }

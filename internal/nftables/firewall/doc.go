@@ -4,5 +4,5 @@
 //
 // Start with Find, which evaluates the rules for one packet as the kernel would. It treats a rule
 // with an unsupported match as not matching. It may therefore miss a rule that allows the packet,
-// but never a catch-all rule that drops it.
+// but never a catch-all rule that drops it. Find also recognizes reverse path filters: see Route.
 package firewall

@@ -36,6 +36,8 @@ type Chain struct {
 	Manager string
 	// Legacy marks a chain of iptables-legacy. Its rules cannot be read, so it is only a suspect.
 	Legacy bool
+	// ReversePath means that the chain drops the packet because of its SourceRoute.
+	ReversePath bool
 }
 
 // Find returns the chains that drop the packet before IPVS, in traversal order. Each of them must
@@ -62,7 +64,7 @@ func FindAll(ctx context.Context, packets []Packet) ([][]Chain, error) {
 	for i, packet := range packets {
 		// Rules for the index of a missing interface match nothing.
 		packet.index, _ = cached(indexes, packet.Interface, func() (int, error) { return indexOf(packet.Interface), nil })
-		if found[i], err = find(ctx, rules, packet); err == nil && len(found[i]) == 0 {
+		if found[i], err = find(ctx, rules, packet); err == nil && len(found[i]) == 0 && packet.SourceRoute == RouteBack {
 			found[i], err = cached(legacyChains, packet.family(), func() ([]Chain, error) { return legacy(packet) })
 		}
 		if err != nil {
@@ -97,17 +99,14 @@ func find(ctx context.Context, rules ruleset, packet Packet) ([]Chain, error) {
 	})
 	var found []Chain
 	for _, chain := range base {
-		w := walk{rules: rules, table: chain.Table, packet: packet}
-		verdict, by, err := w.chain(ctx, chain.Name, 0)
+		by, err := walk{rules: rules, table: chain.Table, packet: packet}.droppedBy(ctx, chain)
 		if err != nil {
 			return found, fmt.Errorf("reading chain %s of table %s: %w", chain.Name, chain.Table.Name, err)
 		}
-		if verdict == undecided && chain.Policy != nil && *chain.Policy == nftables.ChainPolicyDrop {
-			verdict, by = dropped, chain.Name
-		}
-		if verdict == dropped {
+		if by != "" {
 			found = append(found, Chain{
 				Family: families[chain.Table.Family], Table: chain.Table.Name, Name: by, Manager: manager(chain.Table, all),
+				ReversePath: packet.SourceRoute != RouteBack,
 			})
 		}
 	}
@@ -127,7 +126,7 @@ func traverses(c *nftables.Chain, p Packet) bool {
 	if c.Table.Family != nftables.TableFamilyINet && byte(c.Table.Family) != p.family() {
 		return false
 	}
-	if p.Reply {
+	if p.forwarded() {
 		return *c.Hooknum == *nftables.ChainHookPrerouting || *c.Hooknum == *nftables.ChainHookForward
 	}
 	return *c.Hooknum == *nftables.ChainHookPrerouting || (*c.Hooknum == *nftables.ChainHookInput && *c.Priority < ipvsPriority)
@@ -135,15 +134,20 @@ func traverses(c *nftables.Chain, p Packet) bool {
 
 // manager identifies the program that manages a table by its characteristic names.
 func manager(table *nftables.Table, all []*nftables.Chain) string {
-	if table.Name == "firewalld" {
+	hasChain := func(prefix string) bool {
+		return slices.ContainsFunc(all, func(c *nftables.Chain) bool {
+			return c.Table.Name == table.Name && c.Table.Family == table.Family && strings.HasPrefix(c.Name, prefix)
+		})
+	}
+	switch {
+	// firewalld's iptables backend has its reverse path filter beside that chain.
+	case table.Name == "firewalld", hasChain("PREROUTING_direct"):
 		return "firewalld"
-	}
-	if slices.ContainsFunc(all, func(c *nftables.Chain) bool {
-		return c.Table.Name == table.Name && c.Table.Family == table.Family && strings.HasPrefix(c.Name, "ufw")
-	}) {
+	case hasChain("ufw"):
 		return "ufw"
+	default:
+		return ""
 	}
-	return ""
 }
 
 // outcome is what a chain does with a packet.
@@ -155,6 +159,13 @@ const (
 	dropped
 )
 
+// decision is an outcome with the rule that determined it. Rules count from 1, and 0 stands for a chain's policy.
+type decision struct {
+	outcome outcome
+	chain   string
+	rule    int
+}
+
 // walk follows a packet through the chains of a table.
 type walk struct {
 	rules  ruleset
@@ -162,42 +173,67 @@ type walk struct {
 	packet Packet
 }
 
-// chain returns the outcome of a chain, and the name of the chain that determined it.
-func (w walk) chain(ctx context.Context, name string, depth int) (outcome, string, error) {
+// droppedBy returns the name of the chain that drops the packet, among a base chain and those that it calls, or "".
+// A reverse path filter is a decision that the same packet with RouteBack would not get.
+func (w walk) droppedBy(ctx context.Context, base *nftables.Chain) (string, error) {
+	got, err := w.base(ctx, base)
+	if err != nil || got.outcome != dropped {
+		return "", err
+	}
+	if w.packet.SourceRoute == RouteBack {
+		return got.chain, nil
+	}
+	w.packet.SourceRoute = RouteBack
+	usual, err := w.base(ctx, base)
+	if err != nil || usual == got {
+		return "", err
+	}
+	return got.chain, nil
+}
+
+func (w walk) base(ctx context.Context, base *nftables.Chain) (decision, error) {
+	got, err := w.chain(ctx, base.Name, 0)
+	if got.outcome == undecided && base.Policy != nil && *base.Policy == nftables.ChainPolicyDrop {
+		got = decision{outcome: dropped, chain: base.Name}
+	}
+	return got, err
+}
+
+func (w walk) chain(ctx context.Context, name string, depth int) (decision, error) {
 	if err := ctx.Err(); err != nil || depth > maxJumpDepth {
-		return undecided, "", err
+		return decision{}, err
 	}
 	rules, err := w.rules.GetRules(w.table, &nftables.Chain{Table: w.table, Name: name})
 	if err != nil {
-		return undecided, "", err
+		return decision{}, err
 	}
-	for _, rule := range rules {
+	for i, rule := range rules {
 		e := evaluation{packet: w.packet, elements: func(set string) ([]nftables.SetElement, error) {
 			return w.rules.elements(w.table, set)
 		}}
 		verdict, err := e.rule(rule.Exprs)
 		if err != nil {
-			return undecided, "", err
+			return decision{}, err
 		}
 		if verdict == nil {
 			continue
 		}
 		switch verdict.Kind {
 		case expr.VerdictDrop:
-			return dropped, name, nil
+			return decision{dropped, name, i + 1}, nil
 		case expr.VerdictReturn:
-			return undecided, "", nil
+			return decision{}, nil
 		case expr.VerdictJump, expr.VerdictGoto:
-			result, by, err := w.chain(ctx, verdict.Chain, depth+1)
-			if err != nil || result != undecided || verdict.Kind == expr.VerdictGoto {
-				return result, by, err
+			got, err := w.chain(ctx, verdict.Chain, depth+1)
+			if err != nil || got.outcome != undecided || verdict.Kind == expr.VerdictGoto {
+				return got, err
 			}
 		case expr.VerdictContinue, expr.VerdictBreak:
 		default:
-			return accepted, name, nil
+			return decision{accepted, name, i + 1}, nil
 		}
 	}
-	return undecided, "", nil
+	return decision{}, nil
 }
 
 // legacy returns the INPUT chain of iptables-legacy if its filter table exists.

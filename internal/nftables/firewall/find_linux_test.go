@@ -212,13 +212,14 @@ func TestAdviceUsesFirewallTool(t *testing.T) {
 		chain  Chain
 		packet Packet
 	}{
-		"ufw allow in on eth0 to 192.0.2.100":                                                     {Chain{Family: "ip", Table: "filter", Name: "INPUT", Manager: "ufw"}, web},
+		"ufw allow to 192.0.2.100": {Chain{Family: "ip", Table: "filter", Name: "INPUT", Manager: "ufw"}, web},
 		"--zone=public --add-rich-rule='rule family=ipv4 destination address=192.0.2.100 accept'": {Chain{Family: "inet", Table: "firewalld", Name: "filter_IN_public", Manager: "firewalld"}, web},
-		"ip6tables -I INPUT -i eth0 -d 2001:db8::100 -j ACCEPT":                                   {Chain{Family: "ip6", Table: "filter", Name: "INPUT"}, six},
-		"iptables-legacy -I INPUT -i eth0 -d 192.0.2.100 -j ACCEPT":                               {Chain{Family: "ip", Table: "filter", Name: "INPUT", Legacy: true}, web},
-		"insert rule inet my in iifname eth0 ip daddr 192.0.2.100 acc":                            {Chain{Family: "inet", Table: "my", Name: "in"}, web},
+		"--zone=$(firewall-cmd --get-zone-of-interface=eth0 ":                                     {Chain{Family: "inet", Table: "firewalld", Name: "filter_INPUT_POLICIES", Manager: "firewalld"}, web},
+		"ip6tables -I INPUT -d 2001:db8::100 -j ACCEPT":                                           {Chain{Family: "ip6", Table: "filter", Name: "INPUT"}, six},
+		"iptables-legacy -I INPUT -d 192.0.2.100 -j ACCEPT":                                       {Chain{Family: "ip", Table: "filter", Name: "INPUT", Legacy: true}, web},
+		"insert rule inet my in ip daddr 192.0.2.100 acc":                                         {Chain{Family: "inet", Table: "my", Name: "in"}, web},
 	} {
-		if got := c.chain.Advice(c.packet); !strings.Contains(got, want) || !strings.Contains(got, "interface eth0") {
+		if got := c.chain.Advice(c.packet); !strings.Contains(got, want) {
 			t.Errorf("Advice() = %q, want it to contain %q", got, want)
 		}
 	}

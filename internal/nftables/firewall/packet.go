@@ -24,12 +24,18 @@ type Packet struct {
 	// Tracked is true if conntrack sees the packet, which is the case in a pool without a guard.
 	Tracked bool
 
-	// Reply makes it the reply of a NAT destination instead. Source and Port are then the real
+	// Reply makes it a reply that the node forwards instead. Source and Port are then the
 	// server's, and the destination is unknown.
 	Reply bool
+	// ToPod means that DNAT has replaced the destination with a pod, to which the node forwards the packet.
+	ToPod bool
+	// SourceRoute is the route to the source. Unless it is RouteBack, Find returns only reverse path filters.
+	SourceRoute Route
 	// index is the index of Interface, or 0 if unknown.
 	index int
 }
+
+func (p Packet) forwarded() bool { return p.Reply || p.ToPod }
 
 func (p Packet) family() byte { return byte(nft.FamilyOf(p.VIP).TableFamily) }
 
@@ -78,7 +84,10 @@ func (p Packet) payload(base expr.PayloadBase, offset, length uint32) []byte {
 	}
 	port := field{expr.PayloadBaseTransportHeader, 2, binary.BigEndian.AppendUint16(nil, p.Port)}
 	if p.Reply {
-		dest.value, port.offset = nil, 0
+		port.offset = 0
+	}
+	if p.forwarded() {
+		dest.value = nil
 	}
 	for _, f := range []field{
 		source, dest, port,

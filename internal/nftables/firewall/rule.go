@@ -132,8 +132,10 @@ func (e *evaluation) step(ex expr.Any) matchResult {
 		}
 		inside := bytes.Compare(value, ex.FromData) >= 0 && bytes.Compare(value, ex.ToData) <= 0
 		return resultOf(inside == (ex.Op == expr.CmpOpEq))
+	case *expr.Fib:
+		e.load(ex.Register, e.packet.fib(ex))
 	case *expr.Match:
-		return e.match(ex.Info)
+		return e.match(ex)
 	case *expr.Counter, *expr.Log, *expr.Notrack, *expr.Objref:
 	default:
 		return unknown
@@ -223,10 +225,13 @@ func contains(elements []nftables.SetElement, value []byte) bool {
 	return intervals && below.Key != nil && !below.IntervalEnd
 }
 
-// match evaluates the iptables matches that ufw's rules depend on.
-func (e *evaluation) match(info xt.InfoAny) matchResult {
+// match evaluates the iptables matches that the rules of ufw and firewalld depend on.
+func (e *evaluation) match(m *expr.Match) matchResult {
 	const local = uint16(1 << unix.RTN_LOCAL)
-	switch info := info.(type) {
+	if m.Name == "rpfilter" {
+		return e.packet.rpfilter(m.Info)
+	}
+	switch info := m.Info.(type) {
 	case *xt.Comment:
 		return matched
 	case *xt.Tcp:
@@ -243,7 +248,7 @@ func (e *evaluation) match(info xt.InfoAny) matchResult {
 		if info.Source != 0 || info.Flags != 0 {
 			return unknown
 		}
-		return resultOf(info.Dest&local != 0 && !e.packet.Reply)
+		return resultOf(info.Dest&local != 0 && !e.packet.forwarded())
 	default:
 		return unknown
 	}
