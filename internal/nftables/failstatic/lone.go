@@ -47,7 +47,7 @@ func contest(f nft.Family, vip nft.AddressField) nft.Expr {
 }
 
 func yieldIfContested(f nft.Family, vip nft.AddressField) nft.Expr {
-	return nft.All(nft.SkipInCopies(), vip.In(contested.of(f)), vip.DeleteFrom(lone.of(f)))
+	return nft.All(nft.SkipInCopies(), vip.In(contested.of(f)), vip.DeleteFrom(lone.of(f)), nft.Return())
 }
 
 func classifyLoneARP(s Settings) []nft.Rule {
