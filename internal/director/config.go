@@ -77,7 +77,7 @@ type Network struct {
 	// Hosts probes the hosts of real servers. Its zero value leaves them to ARP and NDP alone.
 	Hosts hosts.Probes
 	// CorrectSync is staleflows.Run. Nil disables that.
-	CorrectSync func(context.Context, ipvs.SyncDaemon, netip.Addr, func(netstate.Key) netstate.State) error
+	CorrectSync func(context.Context, ipvs.SyncDaemon, ipvs.SyncState, func(netstate.Key) netstate.State) error
 }
 
 // Config configures a Director. Its callbacks must not block.

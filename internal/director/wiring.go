@@ -3,7 +3,6 @@ package director
 import (
 	"context"
 	"log/slog"
-	"net/netip"
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director/advertise"
@@ -122,8 +121,8 @@ func (s *session) newConnSync() *handoff.ConnSync {
 		return outcome.State
 	}
 	if correct := s.director.cfg.Network.CorrectSync; correct != nil {
-		connSync.Correct = func(ctx context.Context, daemon ipvs.SyncDaemon, source netip.Addr) error {
-			return correct(ctx, daemon, source, observed)
+		connSync.Correct = func(ctx context.Context, daemon ipvs.SyncDaemon, running ipvs.SyncState) error {
+			return correct(ctx, daemon, running, observed)
 		}
 	}
 	return connSync

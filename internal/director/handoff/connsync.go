@@ -35,6 +35,9 @@ type SyncStatus struct {
 	// Running is true if both daemons are running. Source is the address that they send from.
 	Running bool
 	Source  netip.Addr
+	// Ports and AddressLost are those of ipvs.SyncState.
+	Ports       int
+	AddressLost bool
 	// Cold is true until ColdUntil, while the kernel may lack connections of the other directors.
 	// Clients would lose those if this director took over.
 	Cold      bool
@@ -46,7 +49,7 @@ type SyncStatus struct {
 // ConnSync keeps the kernel's sync daemons configured as the pool specifies.
 type ConnSync struct {
 	// Correct is staleflows.Run, or nil. Set it before Run.
-	Correct func(ctx context.Context, daemon ipvs.SyncDaemon, source netip.Addr) error
+	Correct func(ctx context.Context, daemon ipvs.SyncDaemon, running ipvs.SyncState) error
 
 	env            *state.Env
 	kernel         SyncKernel
@@ -161,7 +164,10 @@ func (c *ConnSync) desired() (ipvs.Sync, bool) {
 // currentBinding describes the properties of the primary link that the daemons depend on.
 func (c *ConnSync) currentBinding() string {
 	link := c.env.View().Primary()
-	own := slices.DeleteFunc(c.env.WithoutVIPs(link.Addresses), func(p netip.Prefix) bool { return p.Addr().Is6() })
+	own := c.env.WithoutVIPs(link.Addresses)
+	if state.Source(own, netip.Addr.Is4).IsValid() {
+		own = slices.DeleteFunc(own, func(p netip.Prefix) bool { return p.Addr().Is6() })
+	}
 	return fmt.Sprint(link.Index, link.Up, own)
 }
 
@@ -180,7 +186,8 @@ func (c *ConnSync) apply(ctx context.Context, desired ipvs.Sync) error {
 		c.env.Log.Warn("Failed to start connection sync", "error", err)
 	}
 	if current.Running && current.Since != before.Since {
-		c.env.Log.Info("Connection sync is running", "interface", desired.Interface, "syncID", desired.ID, "from", current.Source)
+		c.env.Log.Info("Connection sync is running", "interface", desired.Interface, "syncID", desired.ID,
+			"from", current.Source, "to", current.Group, "ports", current.Ports)
 	}
 	if current != before || c.stopCorrecting == nil {
 		c.restartCorrections(ctx, desired.SyncDaemon, current)
@@ -198,14 +205,14 @@ func (c *ConnSync) restartCorrections(ctx context.Context, daemon ipvs.SyncDaemo
 		c.stopCorrecting()
 		c.stopCorrecting = nil
 	}
-	if c.Correct == nil || !current.Running || !current.Source.Is4() {
+	if c.Correct == nil || !current.Running || !current.Source.IsValid() {
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() {
 		for ctx.Err() == nil {
-			if err := c.Correct(ctx, daemon, current.Source); err != nil {
+			if err := c.Correct(ctx, daemon, current); err != nil {
 				c.env.RetryLog.Warn("Failed to remove synced UDP flows of former real servers; retrying", "error", err)
 			}
 			wakeup.Sleep(ctx, syncRetryInterval)
@@ -238,7 +245,10 @@ func (c *ConnSync) Status() SyncStatus {
 	pool, now := c.env.View().Pool, c.env.Clock.Boot()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	status := SyncStatus{Enabled: pool.ConnectionSync.Enabled, Running: c.state.Running, Source: c.state.Source, Err: c.err}
+	status := SyncStatus{
+		Enabled: pool.ConnectionSync.Enabled, Running: c.state.Running, Ports: c.state.Ports, AddressLost: c.state.AddressLost,
+		Source: c.state.Source, Err: c.err,
+	}
 	remaining := pool.Election.Preemption.Delay
 	if c.state.Running {
 		remaining -= now - c.state.Since

@@ -9,8 +9,6 @@ import (
 	"net/netip"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -26,20 +24,16 @@ const (
 	settleTime = 300 * time.Millisecond
 	// maxQueued messages wait for it. That suffices for a million flows.
 	maxQueued = 1024
-	// portsFile has the number of consecutive ports on which the daemon listens.
-	portsFile = "/proc/sys/net/ipv4/vs/sync_ports"
 )
 
 // Run corrects the messages for a running daemon in this process's network namespace, until ctx ends or a socket
-// fails. source is the daemon's own address, and kernel returns the last observed state of a VIP.
-func Run(ctx context.Context, daemon ipvs.SyncDaemon, source netip.Addr, kernel func(netstate.Key) netstate.State) error {
+// fails. kernel returns the last observed state of a VIP.
+func Run(ctx context.Context, daemon ipvs.SyncDaemon, running ipvs.SyncState, kernel func(netstate.Key) netstate.State) error {
 	daemon = daemon.WithDefaults()
-	text, _ := os.ReadFile(portsFile) // The default is one port.
-	ports, _ := strconv.Atoi(strings.TrimSpace(string(text)))
 	group, ctx := errgroup.WithContext(ctx)
-	for i := range uint16(max(ports, 1)) {
-		l := listener{id: daemon.ID, source: source, kernel: kernel, queue: make(chan []flow, maxQueued)}
-		l.group = netip.AddrPortFrom(daemon.Group, daemon.Port+i)
+	for i := range uint16(max(running.Ports, 1)) {
+		l := listener{id: daemon.ID, source: running.Source, kernel: kernel, queue: make(chan []flow, maxQueued)}
+		l.group = netip.AddrPortFrom(running.Group, daemon.Port+i)
 		group.Go(func() error {
 			if err := l.open(daemon.Interface); err != nil {
 				return fmt.Errorf("listening on %s: %w", l.group, err)
@@ -58,32 +52,56 @@ type listener struct {
 	source netip.Addr
 	group  netip.AddrPort
 	conn   *net.UDPConn
-	queue  chan []flow
-	kernel func(netstate.Key) netstate.State
+	// control is the ancillary data of each message.
+	control []byte
+	queue   chan []flow
+	kernel  func(netstate.Key) netstate.State
 }
 
 // open binds to the group and the device, like the daemon, so that the guard filters the senders. Package net would
 // bind to all addresses. With a TTL of 0, messages do not leave this node.
 func (l *listener) open(device string) error {
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	family, bind := unix.AF_INET, l.bind4
+	if l.group.Addr().Is6() {
+		family, bind = unix.AF_INET6, l.bind6
+	}
+	fd, err := unix.Socket(family, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return err
 	}
 	file := os.NewFile(uintptr(fd), "sync")
 	defer func() { _ = file.Close() }()
-	err = errors.Join(
-		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1),
-		unix.BindToDevice(fd, device),
-		unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_MULTICAST_TTL, 0),
-		unix.SetsockoptInet4Addr(fd, unix.IPPROTO_IP, unix.IP_MULTICAST_IF, l.source.As4()),
-		unix.Bind(fd, &unix.SockaddrInet4{Addr: l.group.Addr().As4(), Port: int(l.group.Port())}),
-	)
+	err = errors.Join(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1), unix.BindToDevice(fd, device), bind(fd))
 	if err != nil {
 		return err
 	}
 	conn, err := net.FilePacketConn(file)
 	l.conn, _ = conn.(*net.UDPConn)
 	return err
+}
+
+func (l *listener) bind4(fd int) error {
+	return errors.Join(
+		unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_MULTICAST_TTL, 0),
+		unix.SetsockoptInet4Addr(fd, unix.IPPROTO_IP, unix.IP_MULTICAST_IF, l.source.As4()),
+		unix.Bind(fd, &unix.SockaddrInet4{Addr: l.group.Addr().As4(), Port: int(l.group.Port())}),
+	)
+}
+
+// bind6 also joins the group. The kernel would otherwise transmit messages despite their hop limit once the
+// daemon has stopped (ip6_finish_output2 in net/ipv6/ip6_output.c).
+func (l *listener) bind6(fd int) error {
+	index, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BINDTOIFINDEX)
+	if err != nil {
+		return err
+	}
+	group := l.group.Addr().As16()
+	l.control = unix.PktInfo6(&unix.Inet6Pktinfo{Addr: l.source.As16(), Ifindex: uint32(index)})
+	return errors.Join(
+		unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_MULTICAST_HOPS, 0),
+		unix.SetsockoptIPv6Mreq(fd, unix.IPPROTO_IPV6, unix.IPV6_JOIN_GROUP, &unix.IPv6Mreq{Multiaddr: group, Interface: uint32(index)}),
+		unix.Bind(fd, &unix.SockaddrInet6{Addr: group, Port: int(l.group.Port())}),
+	)
 }
 
 func (l *listener) receive() error {
@@ -96,7 +114,7 @@ func (l *listener) receive() error {
 		if err != nil {
 			return fmt.Errorf("receiving: %w", err)
 		}
-		if records := udpFlows(buffer[:n], l.id); len(records) > 0 && from.Addr() != l.source {
+		if records := udpFlows(buffer[:n], l.id); len(records) > 0 && from.Addr().WithZone("") != l.source {
 			l.enqueue(records)
 		}
 	}
@@ -131,7 +149,7 @@ func (l *listener) correct(ctx context.Context) error {
 		var changed []record
 		changed, flows = newView(l.kernel).corrections(flows)
 		for batch := range slices.Chunk(changed, recordsPerMessage) {
-			if _, err := l.conn.WriteToUDPAddrPort(encode(batch, l.id), l.group); err != nil {
+			if _, _, err := l.conn.WriteMsgUDPAddrPort(encode(batch, l.id), l.control, l.group); err != nil {
 				return fmt.Errorf("sending: %w", err)
 			}
 		}

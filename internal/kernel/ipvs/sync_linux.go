@@ -1,6 +1,7 @@
 package ipvs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,11 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/undo"
 )
 
@@ -28,6 +27,7 @@ var (
 
 // Sync configures connection synchronization between directors. The zero Sync disables it.
 type Sync struct {
+	// SyncDaemon has an IPv4 group. Where the directors have no IPv4, an IPv6 group is derived from it.
 	SyncDaemon
 	// Members are the only addresses that the guard accepts sync datagrams from, because the
 	// kernel does not authenticate them. An empty list accepts none.
@@ -41,8 +41,12 @@ type SyncState struct {
 	// Since is the CLOCK_BOOTTIME at which the backup daemon was started, or was adopted if the
 	// record did not list it.
 	Since time.Duration
-	// Source is the address that the master daemon sends from.
-	Source netip.Addr
+	// Source is the address that the master daemon sends from, and Group the one that it sends to.
+	Source, Group netip.Addr
+	// Ports is the number of consecutive ports that the daemons use, or 0 if unknown.
+	Ports int
+	// AddressLost is true while the interface lacks an IPv4 address, without which Source cannot send.
+	AddressLost bool
 }
 
 // Syncer manages the sync daemons of one network namespace. It is safe for concurrent use.
@@ -53,6 +57,9 @@ type Syncer struct {
 	filter func(context.Context, *Sync) error
 	// mu is held while daemons are started or stopped.
 	mu sync.Mutex
+	// ports is the last result of countPorts, for the master daemon portsOf.
+	ports   int
+	portsOf undo.Daemon
 }
 
 // NewSyncer returns a Syncer. It calls filter to restrict the senders of sync datagrams before it
@@ -75,7 +82,7 @@ var syncSettings = map[string]string{
 // matching daemons running even if an earlier process started them.
 //
 // It returns ErrSyncDaemonTaken, ErrSyncRefused, or an error if it must start a daemon on an
-// interface that is down or has no IPv4 address.
+// interface that is down or has no address of the group's family.
 func (s *Syncer) SyncConnections(ctx context.Context, want Sync) (SyncState, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,9 +121,22 @@ func (s *Syncer) start(ctx context.Context, want Sync) (SyncState, error) {
 		return SyncState{}, err
 	}
 	for role, running := range have {
-		if !isRecorded(file, role, running) && !want.matches(running) {
+		if !isRecorded(file, role, running) && !want.matches(running) && !want.overIPv6().matches(running) {
 			return SyncState{}, errors.Join(fmt.Errorf("%w: as %s, with %s", ErrSyncDaemonTaken, role, running), s.disable(ctx))
 		}
+	}
+	link, bindErr := s.readLink(ctx, want.Interface)
+	if usesIPv6(link, have[syncBackup].Group, want.Members) {
+		want.SyncDaemon = want.overIPv6()
+	}
+	var bound binding
+	recorded := file.Daemons[uint32(syncMaster)].Source
+	if bindErr == nil {
+		bound, bindErr = s.bindingOf(link, want.Group, recorded)
+	}
+	if want.Group.Is6() {
+		// Package staleflows sends messages to this node's own daemon.
+		want.Members = append(slices.Clone(want.Members), cmp.Or(bound.source, recorded))
 	}
 	// The filter and the settings must be in place before the first datagram.
 	if err := s.filter(ctx, &want); err != nil {
@@ -125,7 +145,6 @@ func (s *Syncer) start(ctx context.Context, want Sync) (SyncState, error) {
 	if err := s.applySettings(ctx); err != nil {
 		return SyncState{}, err
 	}
-	bound, bindErr := s.bindingOf(ctx, want.Interface)
 	for _, role := range []syncRole{syncBackup, syncMaster} {
 		running, runs := have[role]
 		err := s.ensureDaemon(ctx, role, daemonPlan{want: want.SyncDaemon, running: running, runs: runs, binding: bound, bindErr: bindErr})
@@ -133,11 +152,24 @@ func (s *Syncer) start(ctx context.Context, want Sync) (SyncState, error) {
 			return SyncState{}, err
 		}
 	}
-	file, err = s.record.Read()
+	return s.state(ctx, errors.Is(bindErr, errNoIPv4Address))
+}
+
+// state describes the daemons, which must be running.
+func (s *Syncer) state(ctx context.Context, addressLost bool) (SyncState, error) {
+	file, err := s.record.Read()
 	if err != nil {
 		return SyncState{}, err
 	}
-	return SyncState{Running: true, Since: file.Daemons[uint32(syncBackup)].Started, Source: file.Daemons[uint32(syncMaster)].Source}, nil
+	master := file.Daemons[uint32(syncMaster)]
+	if s.ports == 0 || s.portsOf != master {
+		s.ports = s.countPorts(ctx, netip.AddrPortFrom(master.Group, master.Port))
+		s.portsOf = master
+	}
+	return SyncState{
+		Running: true, Since: file.Daemons[uint32(syncBackup)].Started,
+		Source: master.Source, Group: master.Group, Ports: s.ports, AddressLost: addressLost,
+	}, nil
 }
 
 // daemonPlan is the desired and the observed state of one daemon.
@@ -199,41 +231,6 @@ func (s *Syncer) recordDaemon(role syncRole, p daemonPlan) error {
 func isRecorded(file undo.File, role syncRole, running SyncDaemon) bool {
 	record, ok := file.Daemons[uint32(role)]
 	return ok && SyncDaemon(record.DaemonConfig).matches(running)
-}
-
-// binding is the interface index and address of a daemon. The daemon stops working if they change.
-type binding struct {
-	link   int
-	source netip.Addr
-}
-
-// moved reports whether a daemon's binding is outdated. The backup daemon needs no address.
-func (p binding) moved(role syncRole, record undo.Daemon) bool {
-	return p.link != record.Link || role == syncMaster && p.source != record.Source
-}
-
-// bindingOf returns what a new daemon on an interface would bind to, or why it could not start.
-func (s *Syncer) bindingOf(ctx context.Context, name string) (binding, error) {
-	link, err := s.links.ByName(name)
-	if err != nil {
-		return binding{}, err
-	}
-	if link.Attrs().RawFlags&unix.IFF_UP == 0 {
-		return binding{}, fmt.Errorf("cannot synchronize connections: interface %s is down", name)
-	}
-	addrs, err := netns.Dump(ctx, "listing addresses", func() ([]netlink.Addr, error) {
-		return s.table.ns.Route.AddrList(link, netlink.FAMILY_V4)
-	})
-	if err != nil {
-		return binding{}, err
-	}
-	for _, a := range addrs {
-		// This is the address that the kernel selects (inet_select_addr in net/ipv4/devinet.c).
-		if a.Flags&unix.IFA_F_SECONDARY == 0 && a.Scope == unix.RT_SCOPE_UNIVERSE {
-			return binding{link.Attrs().Index, netdev.FromIP(a.IP).Unmap()}, nil
-		}
-	}
-	return binding{}, fmt.Errorf("cannot synchronize connections: interface %s has no IPv4 address", name)
 }
 
 func (s *Syncer) applySettings(ctx context.Context) error {

@@ -22,7 +22,7 @@ type SyncDaemon struct {
 	Interface string
 	// ID separates sets of directors on one network. A backup daemon with ID 0 accepts every ID.
 	ID uint8
-	// Group is an IPv4 multicast address and Port a UDP port. Zero selects the kernel's default.
+	// Group is a multicast address and Port a UDP port. Zero selects the kernel's default.
 	Group netip.Addr
 	Port  uint16
 	// TTL defaults to 1, which keeps datagrams on the local network.
@@ -64,6 +64,7 @@ const (
 	daemonID        = 3
 	daemonMaxLen    = 4
 	daemonGroup     = 5
+	daemonGroup6    = 6
 	daemonPort      = 7 // in host byte order
 	daemonTTL       = 8
 )
@@ -73,6 +74,16 @@ func (d SyncDaemon) WithDefaults() SyncDaemon {
 	d.Group = cmp.Or(d.Group, defaultSyncGroup)
 	d.Port = cmp.Or(d.Port, defaultSyncPort)
 	d.TTL = cmp.Or(d.TTL, 1)
+	return d
+}
+
+// overIPv6 returns the settings with the IPv6 group that stands for their IPv4 group: ff12::e000:51 for
+// 224.0.0.81. It is a transient group of link-local scope, with an ID from the dynamic range of RFC 3307.
+// Directors of different versions must agree on it.
+func (d SyncDaemon) overIPv6() SyncDaemon {
+	group := [16]byte{0xff, 0x12}
+	copy(group[12:], d.WithDefaults().Group.AsSlice())
+	d.Group = netip.AddrFrom16(group)
 	return d
 }
 
@@ -136,7 +147,11 @@ func (d SyncDaemon) attributes(role syncRole) *nl.RtAttr {
 	a.AddRtAttr(daemonState, nl.Uint32Attr(uint32(role)))
 	a.AddRtAttr(daemonInterface, nl.ZeroTerminated(d.Interface))
 	a.AddRtAttr(daemonID, nl.Uint32Attr(uint32(d.ID)))
-	a.AddRtAttr(daemonGroup, d.Group.AsSlice())
+	if d.Group.Is6() {
+		a.AddRtAttr(daemonGroup6, d.Group.AsSlice())
+	} else {
+		a.AddRtAttr(daemonGroup, d.Group.AsSlice())
+	}
 	a.AddRtAttr(daemonPort, nl.Uint16Attr(d.Port))
 	a.AddRtAttr(daemonTTL, nl.Uint8Attr(d.TTL))
 	if d.MaxLen != 0 {
@@ -145,7 +160,7 @@ func (d SyncDaemon) attributes(role syncRole) *nl.RtAttr {
 	return a
 }
 
-// parseDaemon decodes one reply to IPVS_CMD_GET_DAEMON. An IPv6 multicast group is left zero.
+// parseDaemon decodes one reply to IPVS_CMD_GET_DAEMON.
 func parseDaemon(reply []byte) (syncRole, SyncDaemon, error) {
 	var role syncRole
 	var daemon SyncDaemon
@@ -193,6 +208,8 @@ func (d *SyncDaemon) setAttribute(kind uint16, value []byte) {
 		d.MaxLen = binary.NativeEndian.Uint16(value)
 	case kind == daemonGroup && len(value) >= 4:
 		d.Group = netip.AddrFrom4([4]byte(value[:4]))
+	case kind == daemonGroup6 && len(value) >= 16:
+		d.Group = netip.AddrFrom16([16]byte(value[:16]))
 	case kind == daemonPort && len(value) >= 2:
 		d.Port = binary.NativeEndian.Uint16(value)
 	case kind == daemonTTL && len(value) >= 1:

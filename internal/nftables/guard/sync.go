@@ -17,12 +17,16 @@ type Sync struct {
 	Interface string
 	Group     netip.Addr
 	Port      uint16
-	// Members are the source addresses of the other directors.
+	// Members are the source addresses of the other directors. With an IPv6 group, they include this one's.
 	Members []netip.Addr
 }
 
 // syncSet holds the members.
 const syncSet = "sync"
+
+// sync6Chain filters the datagrams to an IPv6 group. It is a base chain, which earlier versions leave in
+// place. It runs after IPVS, so client traffic does not reach it.
+var sync6Chain = nft.ChainSpec{Name: "sync-senders", Hook: nftables.ChainHookInput, Priority: 103}
 
 // syncThreads is the maximum number of consecutive ports that a daemon uses, one per thread
 // (sync_ports; IPVS_SYNC_PORTS_MAX in net/netfilter/ipvs/ip_vs_sync.c).
@@ -37,21 +41,28 @@ func addSyncFilter(t *nft.Table, s *Sync) {
 	members := nft.Set{Exclusive: s != nil, Set: &nftables.Set{
 		Table: inetTable(), Name: syncSet, KeyType: nftables.TypeIPAddr, KeyByteOrder: binaryutil.BigEndian,
 	}}
-	if s != nil && s.Interface != "" {
-		for _, member := range s.ipv4Members() {
+	protected6 := sync6Chain.In(familyTable(nft.IPv6))
+	protected6.KeepRules = s == nil
+	switch {
+	case s == nil || s.Interface == "":
+	case s.Group.Is6():
+		protected6.Rules = s.rules6()
+	default:
+		for _, member := range s.senders() {
 			members.Elements = append(members.Elements, nftables.SetElement{Key: member.AsSlice()})
 		}
 		protected.Rules = s.rules()
 	}
+	t.AddIfUsed(protected6)
 	t.Sets = append(t.Sets, members)
 	t.Chains = append(t.Chains, protected)
 }
 
-// ipv4Members returns the distinct members that can send to the group, which is always IPv4.
-func (s Sync) ipv4Members() []netip.Addr {
+// senders returns the distinct members that have the group's address family.
+func (s Sync) senders() []netip.Addr {
 	var members []netip.Addr
 	for _, member := range s.Members {
-		if member.Is4() && !slices.Contains(members, member) {
+		if member.BitLen() == s.Group.BitLen() && !slices.Contains(members, member) {
 			members = append(members, member)
 		}
 	}
@@ -68,8 +79,18 @@ func (s Sync) rules() []nft.Rule {
 	return append(rules, nft.NewRule("sync from other hosts", s.isSync(), nft.Drop()))
 }
 
+// rules6 is rules for an IPv6 group. They refer to no set, so that they still work after a rollback to a
+// version that cannot stop such a daemon.
+func (s Sync) rules6() (rules []nft.Rule) {
+	for _, member := range s.senders() {
+		rules = append(rules, nft.NewRule("sync from a director", s.isSync(), nft.IPv6.Saddr().Is(member), nft.Counter(), nft.Accept()))
+	}
+	return append(rules, nft.NewRule("sync from other hosts", s.isSync(), nft.Drop()))
+}
+
 // isSync matches datagrams to the group and to any of the daemon's ports.
 func (s Sync) isSync() nft.Expr {
 	last := uint16(min(int(s.Port)+syncThreads-1, 65535))
-	return nft.All(nft.IPv4.Match(), nft.IPv4.Daddr().Is(s.Group), nft.IIFName.Is(s.Interface), nft.IsUDP(), nft.DPort.Between(s.Port, last))
+	f := nft.FamilyOf(s.Group)
+	return nft.All(f.Match(), f.Daddr().Is(s.Group), nft.IIFName.Is(s.Interface), nft.IsUDP(), nft.DPort.Between(s.Port, last))
 }
