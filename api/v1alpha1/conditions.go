@@ -378,6 +378,14 @@ const (
 	// ReasonSyncFailed means that the kernel cannot run connection sync.
 	ReasonSyncFailed = "SyncFailed"
 
+	// ReasonTooFewSyncPorts means that another director sends connections to ports on which this one
+	// does not listen, because their values of the sysctl net.ipv4.vs.sync_ports differ.
+	ReasonTooFewSyncPorts = "TooFewSyncPorts"
+
+	// ReasonPeerNotSyncing means that a director that forwards traffic does not send its connections
+	// to this one. Its connection sync has failed, or uses the other address family.
+	ReasonPeerNotSyncing = "PeerNotSyncing"
+
 	// ReasonWaitingForVerdicts means that the first health checks have not finished.
 	ReasonWaitingForVerdicts = "WaitingForVerdicts"
 )

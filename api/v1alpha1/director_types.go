@@ -96,6 +96,13 @@ type DirectorStatus struct {
 	// +optional
 	SyncAddress string `json:"syncAddress,omitempty"`
 
+	// syncPorts is the number of UDP ports that this director's sync daemons use. It is the value that
+	// the sysctl net.ipv4.vs.sync_ports had when they started. Directors of earlier versions omit it.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=64
+	// +optional
+	SyncPorts int32 `json:"syncPorts,omitempty"`
+
 	// addresses are up to 64 addresses of the node's interfaces, with prefix lengths, such as
 	// 192.168.11.31/24. VIPs, loopback addresses and link-local addresses are omitted.
 	// +listType=atomic

@@ -358,8 +358,8 @@ type ConnectionSync struct {
 	// +optional
 	SyncID *int32 `json:"syncID,omitempty"`
 
-	// interface is the network interface for sync messages. It must have an IPv4 address. Defaults
-	// to the announcement interface.
+	// interface is the network interface for sync messages. It must have an IPv4 address on all
+	// directors, or only IPv6 addresses on all of them. Defaults to the announcement interface.
 	// +optional
 	Interface *Interface `json:"interface,omitempty"`
 
@@ -372,7 +372,8 @@ type ConnectionSync struct {
 	Port int32 `json:"port,omitempty"`
 
 	// group is the IPv4 multicast address for sync messages. Defaults to 224.0.0.81. Addresses
-	// outside 224.0.0.0/24 need an IGMP querier if switches use IGMP snooping.
+	// outside 224.0.0.0/24 need an IGMP querier if switches use IGMP snooping. Directors without IPv4
+	// use ff12:: followed by this address, such as ff12::e000:51.
 	// +kubebuilder:default="224.0.0.81"
 	// +kubebuilder:validation:MinLength=9
 	// +kubebuilder:validation:MaxLength=15

@@ -828,7 +828,8 @@ spec:
                     default: 224.0.0.81
                     description: |-
                       group is the IPv4 multicast address for sync messages. Defaults to 224.0.0.81. Addresses
-                      outside 224.0.0.0/24 need an IGMP querier if switches use IGMP snooping.
+                      outside 224.0.0.0/24 need an IGMP querier if switches use IGMP snooping. Directors without IPv4
+                      use ff12:: followed by this address, such as ff12::e000:51.
                     maxLength: 15
                     minLength: 9
                     type: string
@@ -837,8 +838,8 @@ spec:
                       rule: isIP(self) && cidr('224.0.0.0/4').containsIP(self)
                   interface:
                     description: |-
-                      interface is the network interface for sync messages. It must have an IPv4 address. Defaults
-                      to the announcement interface.
+                      interface is the network interface for sync messages. It must have an IPv4 address on all
+                      directors, or only IPv6 addresses on all of them. Defaults to the announcement interface.
                     properties:
                       name:
                         description: name is the name of the interface. It must be

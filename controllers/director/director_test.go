@@ -275,6 +275,24 @@ func makePod(node string, ready corev1.ConditionStatus) *corev1.Pod {
 	}
 }
 
+func TestWhichPeersForward(t *testing.T) {
+	active := []v1alpha1.GroupStatus{{Group: 0}}
+	dead := []metav1.Condition{{Type: v1alpha1.ConditionAlive, Status: metav1.ConditionFalse}}
+	for name, tc := range map[string]struct {
+		status v1alpha1.DirectorStatus
+		want   bool
+	}{
+		"a standby":                {v1alpha1.DirectorStatus{BGPPeers: []v1alpha1.BGPPeerStatus{{}}}, false},
+		"a standby with a session": {v1alpha1.DirectorStatus{BGPPeers: []v1alpha1.BGPPeerStatus{{State: v1alpha1.BGPEstablished}}}, true},
+		"active":                   {v1alpha1.DirectorStatus{Groups: active}, true},
+		"active until its death":   {v1alpha1.DirectorStatus{Groups: active, Conditions: dead}, false},
+	} {
+		if got := peerOf(&v1alpha1.Director{Status: tc.status}).Forwards; got != tc.want {
+			t.Errorf("%s: Forwards = %t, want %t", name, got, tc.want)
+		}
+	}
+}
+
 func TestPeers(t *testing.T) {
 	deleted := makePod("lb-2", corev1.ConditionTrue)
 	deleted.DeletionTimestamp, deleted.Finalizers = &metav1.Time{Time: noon}, []string{"a/b"}
@@ -296,12 +314,14 @@ func TestPeers(t *testing.T) {
 	listening := func(status metav1.ConditionStatus, reason string) *v1alpha1.Director {
 		d := makeDirector("lb-2", "one", "Ready", "Candidate")
 		d.Status.SyncAddress = "198.51.100.12"
+		d.Status.SyncPorts = 4
 		d.Status.Conditions = append(d.Status.Conditions, metav1.Condition{
 			Type: v1alpha1.ConditionConnectionsSynced, Status: status, Reason: reason,
 		})
 		return d
 	}
-	shares := func(p *peers.Peer) { p.SyncAddress = netip.MustParseAddr("198.51.100.12") }
+	shares := func(p *peers.Peer) { p.SyncAddress, p.SyncPorts = netip.MustParseAddr("198.51.100.12"), 4 }
+	failed := func(p *peers.Peer) { shares(p); p.SyncFailed = true }
 	cold := func(p *peers.Peer) { shares(p); p.Cold = true }
 	for name, tc := range map[string]struct {
 		objects []client.Object
@@ -310,7 +330,8 @@ func TestPeers(t *testing.T) {
 		"sync is running":          {[]client.Object{listening(metav1.ConditionTrue, v1alpha1.ReasonSynced), good[1], good[2]}, with(shares)},
 		"sync is catching up":      {[]client.Object{listening(metav1.ConditionFalse, v1alpha1.ReasonCold), good[1], good[2]}, with(cold)},
 		"sync is starting":         {[]client.Object{listening(metav1.ConditionUnknown, v1alpha1.ReasonStarting), good[1], good[2]}, with(cold)},
-		"sync failed":              {[]client.Object{listening(metav1.ConditionFalse, v1alpha1.ReasonSyncFailed), good[1], good[2]}, with(shares)},
+		"sync failed":              {[]client.Object{listening(metav1.ConditionFalse, v1alpha1.ReasonSyncFailed), good[1], good[2]}, with(failed)},
+		"too few sync ports":       {[]client.Object{listening(metav1.ConditionFalse, v1alpha1.ReasonTooFewSyncPorts), good[1], good[2]}, with(shares)},
 		"impaired":                 {[]client.Object{refusing, good[1], good[2]}, with(func(p *peers.Peer) { p.Impaired = true })},
 		"live":                     {good, []peers.Peer{peer}},
 		"the director itself":      {[]client.Object{makeDirector("lb-1", "one", "Ready"), makeNode("lb-1", nil), makePod("lb-1", corev1.ConditionTrue)}, nil},

@@ -204,6 +204,9 @@ func peerOf(director *v1alpha1.Director) peers.Peer {
 	return peers.Peer{
 		Node:             director.Name,
 		SyncAddress:      syncAddr,
+		SyncPorts:        int(director.Status.SyncPorts),
+		SyncFailed:       syncFailed(director),
+		Forwards:         forwards(director),
 		Address:          addr,
 		IPv6Address:      addr6,
 		MAC:              director.Status.MAC,
@@ -252,6 +255,20 @@ func impaired(director *v1alpha1.Director) bool {
 func cold(director *v1alpha1.Director) bool {
 	synced := meta.FindStatusCondition(director.Status.Conditions, v1alpha1.ConditionConnectionsSynced)
 	return synced != nil && (synced.Reason == v1alpha1.ReasonCold || synced.Reason == v1alpha1.ReasonStarting)
+}
+
+func syncFailed(director *v1alpha1.Director) bool {
+	synced := meta.FindStatusCondition(director.Status.Conditions, v1alpha1.ConditionConnectionsSynced)
+	return synced != nil && (synced.Reason == v1alpha1.ReasonSyncFailed || synced.Reason == v1alpha1.ReasonSyncDaemonTaken)
+}
+
+// forwards is false for a dead director, whose status is stale.
+func forwards(director *v1alpha1.Director) bool {
+	if meta.IsStatusConditionFalse(director.Status.Conditions, v1alpha1.ConditionAlive) {
+		return false
+	}
+	established := func(p v1alpha1.BGPPeerStatus) bool { return p.State == v1alpha1.BGPEstablished }
+	return len(director.Status.Groups) > 0 || slices.ContainsFunc(director.Status.BGPPeers, established)
 }
 
 // autoscalerTaint marks a node that the cluster autoscaler is about to remove.

@@ -5,6 +5,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
@@ -21,14 +22,15 @@ type directorState struct {
 func stateOf(director *v1alpha1.Director) directorState {
 	conditions := director.Status.Conditions
 	state := directorState{
-		dead:   meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionAlive),
-		ready:  meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionReady),
-		synced: meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionConnectionsSynced),
+		dead:  meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionAlive),
+		ready: meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionReady),
 		advertises: slices.ContainsFunc(director.Status.BGPPeers, func(p v1alpha1.BGPPeerStatus) bool {
 			return p.State == v1alpha1.BGPEstablished
 		}),
 	}
 	if sync := meta.FindStatusCondition(conditions, v1alpha1.ConditionConnectionsSynced); sync != nil {
+		// Waiting would not deliver the connections that a warm director misses because of a peer's settings.
+		state.synced = sync.Status == metav1.ConditionTrue || sync.Reason == v1alpha1.ReasonTooFewSyncPorts || sync.Reason == v1alpha1.ReasonPeerNotSyncing
 		state.syncing = state.synced || sync.Reason == v1alpha1.ReasonCold || sync.Reason == v1alpha1.ReasonStarting
 	}
 	return state

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"pgregory.net/rapid"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -39,6 +40,20 @@ func TestADirectorIsReleasedOnlyToASuccessor(t *testing.T) {
 			if (unlabel != nil) != tc.released {
 				t.Errorf("%s, and the worker has Ready=%s: released %q", name, ready, nameOf(unlabel))
 			}
+		}
+	}
+}
+
+func TestAPeersSyncSettingsDoNotDelayASuccessor(t *testing.T) {
+	for reason, want := range map[string]directorState{
+		v1alpha1.ReasonTooFewSyncPorts: {syncing: true, synced: true},
+		v1alpha1.ReasonPeerNotSyncing:  {syncing: true, synced: true},
+		v1alpha1.ReasonCold:            {syncing: true},
+		v1alpha1.ReasonSyncFailed:      {},
+	} {
+		conditions := []metav1.Condition{{Type: v1alpha1.ConditionConnectionsSynced, Status: metav1.ConditionFalse, Reason: reason}}
+		if got := stateOf(&v1alpha1.Director{Status: v1alpha1.DirectorStatus{Conditions: conditions}}); got != want {
+			t.Errorf("%s: got %+v, want %+v", reason, got, want)
 		}
 	}
 }

@@ -132,7 +132,7 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 	set.kernelAnswers(in.Answering)
 	set.ipvsAvailable(in.IPVS, in.Lacking)
 	set.fullyProgrammed(ready, in.Refused)
-	set.connectionsSynced(in.Syncing)
+	set.connectionsSynced(in.Syncing, in.SyncAddress)
 	set.interfacesReady(in.Interfaces)
 	set.gatewaysReady(in.Gateways)
 	bgpPeers := set.routing(in.Routing)
@@ -151,6 +151,7 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 		KernelVersion:        shorten(in.KernelVersion, 64),
 		Schedulers:           slices.Compact(slices.Sorted(slices.Values(in.Schedulers))),
 		ConnectionTableSize:  in.ConnectionTableSize,
+		SyncPorts:            int32(in.Syncing.Ports),
 		MissingModules:       in.MissingModules,
 		Addresses:            globalAddresses(in.Addresses),
 		Groups:               groupsOf(in),
@@ -361,33 +362,5 @@ func (s *conditionSet) ipvsAvailable(ipvs IPVS, lacking Failure) {
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonIPVSUnavailable, noIPVS)
 	default:
 		s.set(kind, metav1.ConditionUnknown, v1alpha1.ReasonStarting, "the director has not checked the kernel yet")
-	}
-}
-
-// Syncing is the state of connection sync. The zero value means that it has not started.
-type Syncing struct {
-	// Disabled means that the DirectorPool turns it off.
-	Disabled bool
-	Running  bool
-	// ColdUntil is when the director will have received all connections; zero if it has.
-	ColdUntil time.Time
-	// Failure is why it is not running.
-	Failure Failure
-}
-
-func (s *conditionSet) connectionsSynced(in Syncing) {
-	const kind = v1alpha1.ConditionConnectionsSynced
-	switch {
-	case in.Disabled:
-		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonSyncDisabled, "connection sync is disabled in the DirectorPool")
-	case in.Failure.isSet():
-		s.set(kind, metav1.ConditionFalse, cmp.Or(in.Failure.Reason, v1alpha1.ReasonSyncFailed), in.Failure.Message)
-	case !in.Running:
-		s.set(kind, metav1.ConditionUnknown, v1alpha1.ReasonStarting, "connection sync has not started yet")
-	case !in.ColdUntil.IsZero():
-		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonCold,
-			fmt.Sprintf("connections of other directors are still being synchronized, until %s", in.ColdUntil.UTC().Format(time.RFC3339)))
-	default:
-		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonSynced, "connections of other directors are synchronized")
 	}
 }

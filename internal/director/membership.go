@@ -160,6 +160,7 @@ func (d *Director) SetPeers(own peers.Rank, list []peers.Peer) {
 	if changed {
 		d.reevaluate()
 		d.store.Changed()
+		d.cfg.Changed(netstate.Key{}) // ConnectionsSynced depends on the peers.
 	}
 }
 

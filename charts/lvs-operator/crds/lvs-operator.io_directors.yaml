@@ -485,6 +485,14 @@ spec:
                   these messages only from this address. It is empty while connection sync is not running.
                 maxLength: 45
                 type: string
+              syncPorts:
+                description: |-
+                  syncPorts is the number of UDP ports that this director's sync daemons use. It is the value that
+                  the sysctl net.ipv4.vs.sync_ports had when they started. Directors of earlier versions omit it.
+                format: int32
+                maximum: 64
+                minimum: 1
+                type: integer
               version:
                 description: |-
                   version is the version of the director's program, such as v0.4.0. Directors of earlier

@@ -11,6 +11,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
@@ -91,9 +92,16 @@ func transitionOf(last roles.Transition, groups int) v1alpha1.DirectorTransition
 // Time truncates a time as the API server does, so that a status equals its stored copy.
 func Time(t time.Time) metav1.Time { return metav1.NewTime(t.Truncate(time.Second)) }
 
-// Syncing converts the status of connection sync.
-func Syncing(s handoff.SyncStatus) conditions.Syncing {
-	syncing := conditions.Syncing{Disabled: !s.Enabled, Running: s.Running}
+// Syncing converts the status of connection sync, which stays within a rack.
+func Syncing(s handoff.SyncStatus, others []peers.Peer) conditions.Syncing {
+	syncing := conditions.Syncing{Disabled: !s.Enabled, Running: s.Running, Ports: s.Ports, AddressLost: s.AddressLost}
+	for _, p := range others {
+		if !p.OtherRack {
+			syncing.Peers = append(syncing.Peers, conditions.SyncPeer{
+				Node: p.Node, Source: p.SyncAddress, Ports: p.SyncPorts, Failed: p.SyncFailed, Forwards: p.Forwards,
+			})
+		}
+	}
 	if s.Cold {
 		syncing.ColdUntil = s.ColdUntil.Round(time.Second)
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
@@ -79,5 +81,12 @@ func TestStatusListsMissingModules(t *testing.T) {
 		if got := Failure(err); got.Reason != reason || got.Message != err.Error() {
 			t.Errorf("Failure(%v) = %+v, want the reason %s", err, got, reason)
 		}
+	}
+}
+
+func TestSyncIgnoresOtherRacks(t *testing.T) {
+	got := Syncing(handoff.SyncStatus{}, []peers.Peer{{Node: "near", SyncPorts: 2}, {Node: "far", SyncPorts: 8, OtherRack: true}}).Peers
+	if len(got) != 1 || got[0].Node != "near" || got[0].Ports != 2 {
+		t.Errorf("the peers are %+v, want only near", got)
 	}
 }
