@@ -101,6 +101,7 @@ func liveData(o options, c *cluster, client *kernel.Client, log *slog.Logger) *e
 	return &export.Collector{
 		Source:   &hits.Source{Source: inspector, AgentDir: filepath.Join(o.stateDir, "agent"), OwnDir: o.stateDir},
 		Director: scraped{inspector, c.director}, Buckets: client.IPVS().ConnectionTableSize, MaxSeries: int(o.maxSeries), Log: log,
+		SyncScope: c.director.SyncScope,
 	}
 }
 

@@ -1,12 +1,14 @@
 package director
 
 import (
+	"net/netip"
 	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 type metrics struct {
@@ -15,6 +17,7 @@ type metrics struct {
 
 	transitions, gossip                         *prometheus.CounterVec
 	claims                                      prometheus.Counter
+	standbys                                    prometheus.Gauge
 	vips, kernelAnswers, quorumsLost, failing   prometheus.Gauge
 	members, isolated, unseen, connSync, cutOff prometheus.Gauge
 }
@@ -42,6 +45,7 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 		claims:        counter("lvs_director_foreign_claims_total", "ARP and NDP claims of a VIP received from another MAC address.").WithLabelValues(),
 		vips:          gauge("lvs_director_vips", "VIPs in the kernel that may be announced."),
 		kernelAnswers: gauge("lvs_director_kernel_answers", "1 while the kernel answers ARP and NDP for the VIPs because no peer could take over."),
+		standbys:      gauge("lvs_director_standbys", "Other directors of the pool that could become active now."),
 		quorumsLost:   gauge("lvs_director_quorums_lost", "Services (VIP and port) with too few healthy real servers."),
 		failing:       gauge("lvs_director_checks_failing", "Health checks that mark a real server as down. Identical checks of one server count once."),
 		members:       gauge("lvs_director_gossip_members", "Other directors of the pool that gossip reports as alive."),
@@ -79,6 +83,7 @@ func (s *session) measure() {
 	relaying := s.relay.Groups()
 	m.vips.Set(float64(s.vips.Len()))
 	m.kernelAnswers.Set(gaugeValue(s.kernelAnswers()))
+	m.standbys.Set(float64(s.peerSet().Standbys()))
 	m.quorumsLost.Set(float64(s.director.Plans.Worker.Store.QuorumsLost()))
 	m.failing.Set(float64(s.director.Plans.Health.Failing()))
 	m.isolated.Set(gaugeValue(view.Any(func(g *state.Group) bool { return g.Decision.Isolated })))
@@ -99,4 +104,16 @@ func gaugeValue(b bool) float64 {
 		return 1
 	}
 	return 0
+}
+
+// SyncScope returns the labels that a VIP's entries share on all directors that should have them. It
+// returns false unless connection sync runs and has had time to deliver them.
+func (d *Director) SyncScope(vip netip.Addr) (telemetry.SyncScope, bool) {
+	s := d.current()
+	if s == nil {
+		return telemetry.SyncScope{}, false
+	}
+	status := s.connSync.Status()
+	scope := telemetry.SyncScope{Pool: s.name, Group: s.env.View().GroupOf(vip), Rack: d.peers.Snapshot().Rank.Rack}
+	return scope, status.Running && !status.Cold
 }

@@ -38,6 +38,10 @@ func TestEachFaultFiresOnlyItsAlert(t *testing.T) {
 	series := load[struct {
 		Healthy map[string]string
 		Faults  map[string]map[string]string
+		Cases   map[string]struct {
+			Fires  string
+			Series map[string]string
+		}
 	}]("testdata/series.yaml")
 	run := func(t *testing.T, fault map[string]string, want ...any) {
 		all := maps.Clone(series.Healthy)
@@ -68,7 +72,18 @@ func TestEachFaultFiresOnlyItsAlert(t *testing.T) {
 	}
 	for _, rule := range rules {
 		t.Run(rule.Alert, func(t *testing.T) {
-			run(t, series.Faults[rule.Alert], map[string]any{"labels": `{alertname="` + rule.Alert + `"}`, "value": 1})
+			run(t, series.Faults[rule.Alert], once(rule.Alert)...)
 		})
 	}
+	for name, c := range series.Cases {
+		t.Run(name, func(t *testing.T) { run(t, c.Series, once(c.Fires)...) })
+	}
+}
+
+// once returns the samples for one firing instance of an alert, or none for "".
+func once(alert string) []any {
+	if alert == "" {
+		return nil
+	}
+	return []any{map[string]any{"labels": `{alertname="` + alert + `"}`, "value": 1}}
 }

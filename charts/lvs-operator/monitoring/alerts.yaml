@@ -66,7 +66,8 @@ groups:
       summary: 'Prometheus cannot scrape {{ $labels.instance }}.'
       runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvscomponentdown
   - alert: LVSNoStandby
-    expr: lvs_director_kernel_answers == 1
+    # Directors up to version 0.6.0 export only the last metric.
+    expr: (lvs_director_standbys == 0 and on (instance) lvs_director_active == 1) or lvs_director_kernel_answers == 1
     for: 10m
     labels: {severity: warning}
     annotations:
@@ -93,6 +94,14 @@ groups:
     annotations:
       summary: 'Connection sync does not run on {{ $labels.instance }}, so a takeover may reset connections.'
       runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsconnectionsyncdown
+  - alert: LVSConnectionsNotSynced
+    expr: lvs_director_sync_entries < on (pool, group, rack) group_left max by (pool, group, rack) (lvs_director_sync_expected_entries >= 100) / 2
+    # After a reboot, a standby lacks idle connections until they expire, which takes 15 minutes by default.
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $labels.instance }} lacks most connections of group {{ $labels.group }} of pool {{ $labels.pool }}, so a takeover would reset them.'
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsconnectionsnotsynced
   - alert: LVSAnnouncementsNotSeen
     expr: lvs_director_unseen_groups > 0
     for: 5m

@@ -79,6 +79,24 @@ func (s Set) Electorate() []Peer {
 	})
 }
 
+// Standbys returns the number of peers that could become active now. Gossip is more recent than the API
+// server. A peer that gossip has never reached can still acquire an expired Lease, so its status counts.
+func (s Set) Standbys() (count int) {
+	for _, p := range s.ListOrRestored() {
+		candidate := p.Live && p.Candidate
+		switch m, _ := s.Gossip.Member(p.Node); {
+		case m.Liveness.Running():
+			candidate = m.State.Candidate
+		case m.Liveness.Is(liveness.Dead, liveness.Left):
+			candidate = false
+		}
+		if candidate {
+			count++
+		}
+	}
+	return count
+}
+
 // Expected returns the live peers that gossip should reach. A starting director waits briefly for
 // each of them. Without keys no peer can be reached, so none is expected.
 func (s Set) Expected() []Peer {

@@ -71,3 +71,30 @@ func TestElectorateTrustsOnlyDirectGossip(t *testing.T) {
 }
 
 var alive = liveness.Status{State: liveness.Alive}
+
+func TestStandbys(t *testing.T) {
+	ready := Peer{Live: true, Candidate: true}
+	for name, tc := range map[string]struct {
+		peer     Peer
+		liveness liveness.State
+		gossiped bool
+		want     int
+	}{
+		"a candidate":                       {ready, liveness.Alive, true, 1},
+		"cut off from the API server":       {Peer{}, liveness.Alive, true, 1},
+		"no candidate, with a stale status": {ready, liveness.Alive, false, 0},
+		"dead, with a stale status":         {ready, liveness.Dead, true, 0},
+		"stopped":                           {ready, liveness.Left, true, 0},
+		"without gossip":                    {ready, liveness.Unknown, false, 1},
+		"no candidate, without gossip":      {Peer{Live: true}, liveness.Unknown, false, 0},
+		"dead, without gossip":              {Peer{Candidate: true}, liveness.Unknown, false, 0},
+	} {
+		tc.peer.Node = "b"
+		member := gossip.Member{Node: "b", Liveness: liveness.Status{State: tc.liveness}}
+		member.State.Candidate = tc.gossiped
+		set := Set{Known: true, List: []Peer{tc.peer}, Gossip: gossip.View{Members: []gossip.Member{member}}}
+		if got := set.Standbys(); got != tc.want {
+			t.Errorf("%s: %d standbys, want %d", name, got, tc.want)
+		}
+	}
+}

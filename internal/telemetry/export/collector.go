@@ -78,6 +78,8 @@ type Collector struct {
 	Director Director
 	// Buckets returns the size of the IPVS hash table. It is nil for an agent.
 	Buckets func(context.Context) (int, error)
+	// SyncScope is director.Director.SyncScope. It is nil for an agent.
+	SyncScope func(vip netip.Addr) (telemetry.SyncScope, bool)
 	// MaxSeries limits the series of ports, servers and checks. 0 disables them.
 	MaxSeries int
 	Log       *slog.Logger
@@ -143,6 +145,9 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 		if size, err := c.Buckets(ctx); err == nil {
 			series{out: out}.gauge(buckets, float64(size))
 		}
+	}
+	if c.SyncScope != nil && err == nil {
+		c.collectSync(out, ports)
 	}
 	series{out: out}.gauge(omittedPorts, float64(omitted))
 	series{out: out}.flag(readFailed, err != nil)

@@ -17,6 +17,11 @@ healthy:
   'lvs_realserver_tracked_connections{instance="a"}': '10x20'
   'lvs_realserver_tracked_connections_max{instance="a"}': '1000x20'
   'lvs_director_kernel_answers{instance="a"}': '0x20'
+  'lvs_director_standbys{instance="a"}': '1x20'
+  'lvs_director_standbys{instance="b"}': '1x20'
+  'lvs_director_sync_expected_entries{instance="a",pool="default",group="0"}': '900x20'
+  'lvs_director_sync_entries{instance="a",pool="default",group="0"}': '1000x20'
+  'lvs_director_sync_entries{instance="b",pool="default",group="0"}': '950x20'
   'lvs_director_unseen_groups{instance="a"}': '0x20'
   'lvs_director_isolated{instance="a"}': '0x20'
   'lvs_director_cut_off_vips{instance="a"}': '0x20'
@@ -53,13 +58,15 @@ faults:
   LVSComponentDown:
     'up{job="lvs-operator",instance="b"}': '0x20'
   LVSNoStandby:
-    'lvs_director_kernel_answers{instance="a"}': '1x20'
+    'lvs_director_standbys{instance="a"}': '0x20'
   LVSLeaseNotRenewed:
     'lvs_director_lease_renewed_timestamp_seconds{instance="a",pool="default",group="0"}': '0x20'
   LVSGossipBlocked:
     'lvs_director_gossip_members{instance="a"}': '0x20'
   LVSConnectionSyncDown:
     'lvs_director_connection_sync{instance="a"}': '0x20'
+  LVSConnectionsNotSynced:
+    'lvs_director_sync_entries{instance="b",pool="default",group="0"}': '150x20'
   LVSAnnouncementsNotSeen:
     'lvs_director_unseen_groups{instance="a"}': '1x20'
   LVSDirectorIsolated:
@@ -80,3 +87,65 @@ faults:
     'lvs_range_free_addresses{pool="default",range="services"}': '0x20'
   LVSMetricsIncomplete:
     'lvs_metrics_omitted_ports{instance="a"}': '3x20'
+# Each case also replaces or adds series. It must fire exactly one instance of the alert in "fires", or none.
+cases:
+  a lone director whose kernel answers:
+    fires: LVSNoStandby
+    series:
+      'lvs_director_standbys{instance="a"}': '0x20'
+      'lvs_director_kernel_answers{instance="a"}': '1x20'
+  a lone director of version 0.6.0:
+    fires: LVSNoStandby
+    series:
+      'lvs_director_standbys{instance="a"}': '_'
+      'lvs_director_kernel_answers{instance="a"}': '1x20'
+  a lone director with two groups:
+    fires: LVSNoStandby
+    series:
+      'lvs_director_standbys{instance="a"}': '0x20'
+      'lvs_director_active{instance="a",pool="default",group="1"}': '1x20'
+  only the standby has no standby:
+    series:
+      'lvs_director_standbys{instance="b"}': '0x20'
+  a slow rolling update:
+    series:
+      'lvs_director_standbys{instance="a"}': '1x3 0x4 1 0x10'
+  a SYN flood, whose entries are not synced:
+    series:
+      'lvs_director_sync_entries{instance="a",pool="default",group="0"}': '16000x20'
+  few entries:
+    series:
+      'lvs_director_sync_expected_entries{instance="a",pool="default",group="0"}': '99x20'
+      'lvs_director_sync_entries{instance="b",pool="default",group="0"}': '0x20'
+  a standby that does not report entries, because of its version or because sync is off:
+    series:
+      'lvs_director_sync_entries{instance="b",pool="default",group="0"}': '_'
+  a standby that lacks idle connections until they expire:
+    series:
+      'lvs_director_sync_entries{instance="b",pool="default",group="0"}': '_ 10x13 950x6'
+  an idle group beside a busy one:
+    series:
+      'lvs_director_sync_expected_entries{instance="b",pool="default",group="1"}': '5x20'
+      'lvs_director_sync_entries{instance="a",pool="default",group="1"}': '5x20'
+      'lvs_director_sync_entries{instance="b",pool="default",group="1"}': '5x20'
+  one of two groups is not synced:
+    fires: LVSConnectionsNotSynced
+    series:
+      'lvs_director_sync_expected_entries{instance="b",pool="default",group="1"}': '200x20'
+      'lvs_director_sync_entries{instance="a",pool="default",group="1"}': '0x20'
+      'lvs_director_sync_entries{instance="b",pool="default",group="1"}': '200x20'
+  an idle pool beside a busy one:
+    series:
+      'lvs_director_sync_expected_entries{instance="c",pool="other",group="0"}': '0x20'
+      'lvs_director_sync_entries{instance="c",pool="other",group="0"}': '0x20'
+  an idle rack beside a busy one:
+    series:
+      'lvs_director_sync_expected_entries{instance="c",pool="racks",group="0",rack="one"}': '900x20'
+      'lvs_director_sync_entries{instance="c",pool="racks",group="0",rack="one"}': '900x20'
+      'lvs_director_sync_entries{instance="d",pool="racks",group="0",rack="one"}': '900x20'
+      'lvs_director_sync_entries{instance="e",pool="racks",group="0",rack="two"}': '3x20'
+  two directors report as active during a handover:
+    fires: LVSConnectionsNotSynced
+    series:
+      'lvs_director_sync_expected_entries{instance="c",pool="default",group="0"}': '_x7 900 stale'
+      'lvs_director_sync_entries{instance="b",pool="default",group="0"}': '0x20'
