@@ -287,7 +287,7 @@ func TestWhichPeersForward(t *testing.T) {
 		"active":                   {v1alpha1.DirectorStatus{Groups: active}, true},
 		"active until its death":   {v1alpha1.DirectorStatus{Groups: active, Conditions: dead}, false},
 	} {
-		if got := peerOf(&v1alpha1.Director{Status: tc.status}).Forwards; got != tc.want {
+		if got := peerOf(&v1alpha1.Director{Status: tc.status}).Sync.Forwards; got != tc.want {
 			t.Errorf("%s: Forwards = %t, want %t", name, got, tc.want)
 		}
 	}
@@ -320,8 +320,8 @@ func TestPeers(t *testing.T) {
 		})
 		return d
 	}
-	shares := func(p *peers.Peer) { p.SyncAddress, p.SyncPorts = netip.MustParseAddr("198.51.100.12"), 4 }
-	failed := func(p *peers.Peer) { shares(p); p.SyncFailed = true }
+	shares := func(p *peers.Peer) { p.SyncAddress, p.Sync.Ports = netip.MustParseAddr("198.51.100.12"), 4 }
+	failed := func(p *peers.Peer) { shares(p); p.Sync.Failed = true }
 	cold := func(p *peers.Peer) { shares(p); p.Cold = true }
 	for name, tc := range map[string]struct {
 		objects []client.Object

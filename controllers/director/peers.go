@@ -204,9 +204,7 @@ func peerOf(director *v1alpha1.Director) peers.Peer {
 	return peers.Peer{
 		Node:             director.Name,
 		SyncAddress:      syncAddr,
-		SyncPorts:        int(director.Status.SyncPorts),
-		SyncFailed:       syncFailed(director),
-		Forwards:         forwards(director),
+		Sync:             syncReportOf(director),
 		Address:          addr,
 		IPv6Address:      addr6,
 		MAC:              director.Status.MAC,
@@ -257,9 +255,12 @@ func cold(director *v1alpha1.Director) bool {
 	return synced != nil && (synced.Reason == v1alpha1.ReasonCold || synced.Reason == v1alpha1.ReasonStarting)
 }
 
-func syncFailed(director *v1alpha1.Director) bool {
-	synced := meta.FindStatusCondition(director.Status.Conditions, v1alpha1.ConditionConnectionsSynced)
-	return synced != nil && (synced.Reason == v1alpha1.ReasonSyncFailed || synced.Reason == v1alpha1.ReasonSyncDaemonTaken)
+func syncReportOf(director *v1alpha1.Director) peers.SyncReport {
+	report := peers.SyncReport{Ports: int(director.Status.SyncPorts), Forwards: forwards(director)}
+	if synced := meta.FindStatusCondition(director.Status.Conditions, v1alpha1.ConditionConnectionsSynced); synced != nil {
+		report.Failed = synced.Reason == v1alpha1.ReasonSyncFailed || synced.Reason == v1alpha1.ReasonSyncDaemonTaken
+	}
+	return report
 }
 
 // forwards is false for a dead director, whose status is stale.

@@ -30,7 +30,8 @@ func stateOf(director *v1alpha1.Director) directorState {
 	}
 	if sync := meta.FindStatusCondition(conditions, v1alpha1.ConditionConnectionsSynced); sync != nil {
 		// Waiting would not deliver the connections that a warm director misses because of a peer's settings.
-		state.synced = sync.Status == metav1.ConditionTrue || sync.Reason == v1alpha1.ReasonTooFewSyncPorts || sync.Reason == v1alpha1.ReasonPeerNotSyncing
+		mismatch := sync.Reason == v1alpha1.ReasonTooFewSyncPorts || sync.Reason == v1alpha1.ReasonPeerNotSyncing
+		state.synced = sync.Status == metav1.ConditionTrue || mismatch
 		state.syncing = state.synced || sync.Reason == v1alpha1.ReasonCold || sync.Reason == v1alpha1.ReasonStarting
 	}
 	return state

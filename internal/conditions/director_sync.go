@@ -63,8 +63,9 @@ func (in Syncing) addressFault(source netip.Addr) Failure {
 	if !in.AddressLost {
 		return Failure{}
 	}
-	return Failure{v1alpha1.ReasonSyncFailed, fmt.Sprintf("cannot send connections: the interface has lost the address %s and has no other IPv4 address; "+
-		"restore it, or, to move the whole pool to IPv6, disable connection sync and enable it again", source)}
+	return Failure{v1alpha1.ReasonSyncFailed, fmt.Sprintf(
+		"cannot send connections: the interface has lost the address %s and has no other IPv4 address; "+
+			"restore it, or, to move the whole pool to IPv6, disable connection sync and enable it again", source)}
 }
 
 func (in Syncing) peerFault(source netip.Addr) Failure {

@@ -20,10 +20,7 @@ type Peer struct {
 	IPv6Address netip.Addr `json:"ipv6Addr,omitzero"`
 	// SyncAddress is the source address of its connection sync, if that is running.
 	SyncAddress netip.Addr `json:"syncAddr,omitzero"`
-	// SyncPorts is the number of ports of its connection sync, or 0 if it reports none.
-	SyncPorts int `json:"-"`
-	// SyncFailed is true if it reports that it cannot send its connections.
-	SyncFailed bool `json:"-"`
+	Sync        SyncReport `json:"-"`
 	// MAC is the address of its announcement interface, or empty if unknown.
 	MAC string `json:"mac,omitempty"`
 	// Secondary are its other announcement interfaces.
@@ -34,8 +31,6 @@ type Peer struct {
 	OtherRack bool `json:"-"`
 	// Live is true if its pod and node are ready and it has not reported that it cannot forward.
 	Live bool `json:"live,omitempty"`
-	// Forwards is true if it gets client traffic: it is active for a group, or has a BGP session.
-	Forwards bool `json:"-"`
 
 	// Candidate is true if it could become active now.
 	Candidate bool `json:"candidate,omitempty"`
@@ -50,6 +45,16 @@ type Peer struct {
 	// LacksRoutePolicy is the same for v1alpha1.CapabilityRoutePolicy.
 	LacksRoutePolicy bool `json:"-"`
 	Rank             Rank `json:"rank,omitzero"`
+}
+
+// SyncReport is the part of a peer's status that shows whether its connections can arrive.
+type SyncReport struct {
+	// Ports is the number of ports that it sends to, or 0 if it reports none.
+	Ports int
+	// Failed is true if it cannot send.
+	Failed bool
+	// Forwards is true if it gets client traffic: it is active for a group, or has a BGP session.
+	Forwards bool
 }
 
 // Interface is a secondary interface of a peer.

@@ -98,7 +98,7 @@ func Syncing(s handoff.SyncStatus, others []peers.Peer) conditions.Syncing {
 	for _, p := range others {
 		if !p.OtherRack {
 			syncing.Peers = append(syncing.Peers, conditions.SyncPeer{
-				Node: p.Node, Source: p.SyncAddress, Ports: p.SyncPorts, Failed: p.SyncFailed, Forwards: p.Forwards,
+				Node: p.Node, Source: p.SyncAddress, Ports: p.Sync.Ports, Failed: p.Sync.Failed, Forwards: p.Sync.Forwards,
 			})
 		}
 	}

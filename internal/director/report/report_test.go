@@ -85,7 +85,8 @@ func TestStatusListsMissingModules(t *testing.T) {
 }
 
 func TestSyncIgnoresOtherRacks(t *testing.T) {
-	got := Syncing(handoff.SyncStatus{}, []peers.Peer{{Node: "near", SyncPorts: 2}, {Node: "far", SyncPorts: 8, OtherRack: true}}).Peers
+	others := []peers.Peer{{Node: "near", Sync: peers.SyncReport{Ports: 2}}, {Node: "far", OtherRack: true}}
+	got := Syncing(handoff.SyncStatus{}, others).Peers
 	if len(got) != 1 || got[0].Node != "near" || got[0].Ports != 2 {
 		t.Errorf("the peers are %+v, want only near", got)
 	}

@@ -84,7 +84,8 @@ type binding struct {
 
 // moved reports whether a daemon's binding is outdated. The backup daemon needs no address.
 func (p binding) moved(role syncRole, record undo.Daemon) bool {
-	return p.link != record.Link || role == syncMaster && p.source != record.Source
+	newSource := role == syncMaster && p.source != record.Source
+	return p.link != record.Link || newSource
 }
 
 // bindingOf returns what a new daemon for a group would bind to, or why it could not start. recorded is
