@@ -226,8 +226,9 @@ func TestSyncStaysWithIPv4(t *testing.T) {
 	awaitOutput(t, 0, second.Name, "ipvsadm -L --daemon", "group=", false)
 	synced(first, v1alpha1.ReasonSynced)
 
-	first.Cordon(t, true)
+	first.Director.Stop(t)
 	p.AwaitHolder(t, second)
+	first.Director.Start(t)
 	synced(first, v1alpha1.ReasonPeerNotSyncing, second.Name)
 
 	address("add")
