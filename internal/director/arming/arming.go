@@ -62,7 +62,9 @@ type Armer struct {
 
 	// These belong to Run. The kernel may since have disarmed a VIP.
 	armed, lone vipSet
-	installed   failstatic.Settings
+	// foundLone is whether the kernel had a lone VIP when it was last read. After a failure, lone is no evidence.
+	foundLone bool
+	installed failstatic.Settings
 }
 
 // New returns an Armer for an interface.
@@ -137,6 +139,7 @@ func (a *Armer) Run(ctx context.Context) error {
 		case <-a.changed.Signal:
 		}
 		if !a.hasLink() {
+			a.publish(Status{})
 			continue
 		}
 		if !a.fresh() {
@@ -152,7 +155,7 @@ func (a *Armer) Run(ctx context.Context) error {
 			continue
 		}
 		if failures++; failures >= maxFailures {
-			a.publish(Status{Unavailable: true})
+			a.publish(Status{Answers: a.foundLone, Unavailable: true})
 		}
 		a.env.RetryLog.Warn("Failed to let the kernel answer for VIPs while the director is down; retrying", "error", err)
 		wakeup.Sleep(ctx, retries.Next())

@@ -86,8 +86,13 @@ func TestRulesAreUnavailableOnlyAfterRepeatedFailures(t *testing.T) {
 			t.Error("one failure has made the rules unavailable")
 		}
 		statetest.Advance(time.Second)
-		if want := (Status{Unavailable: true}); f.Status() != want {
+		if want := (Status{Answers: true, Unavailable: true}); f.Status() != want {
 			t.Errorf("the status is %+v, want %+v", f.Status(), want)
+		}
+		_ = f.Remove("eth0")
+		statetest.Advance(maxRetry)
+		if want := (Status{Unavailable: true}); f.Status() != want {
+			t.Errorf("after a flush, the status is %+v, want %+v", f.Status(), want)
 		}
 		f.failInstall(nil)
 		statetest.Advance(maxRetry)

@@ -82,6 +82,7 @@ func (a *Armer) observe() error {
 	}
 	a.armed = newVIPSet(armed)
 	a.lone = newVIPSet(lone)
+	a.foundLone = len(lone) > 0
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
@@ -17,12 +18,12 @@ import (
 var (
 	// lone holds the VIPs that no other director could announce. They do not expire.
 	lone = set{name: "lone"}
-	// contested holds those for which another director has appeared. Like armed VIPs, they get an answer only to a
-	// repeated request, and an announcement ends that. The kernel of a dead director thus yields to a successor.
-	contested = set{name: "contested"}
+	// contested holds those that another director has just probed. An announcement then removes the VIP, so that the
+	// kernel of a dead director yields to a successor. That director probes and announces in turn.
+	contested = set{"contested", 10 * time.Second}
 
-	loneChain        = nft.ChainSpec{Name: "lone"}
-	loneRequestChain = nft.ChainSpec{Name: "lone-request"}
+	loneChain      = nft.ChainSpec{Name: "lone"}
+	loneReplyChain = nft.ChainSpec{Name: "lone-reply"}
 )
 
 func enterLone(f nft.Family, target nft.AddressField) nft.Rule {
@@ -33,8 +34,8 @@ func loneChains(table *nftables.Table, s Settings) []nft.Chain {
 	return []nft.Chain{
 		loneChain.For(nft.IPv4).In(table, classifyLoneARP(s)...),
 		loneChain.For(nft.IPv6).In(table, classifyLoneNDP()...),
-		loneRequestChain.For(nft.IPv4).In(table, answerUnlessContested(nft.IPv4, arpTargetIP)...),
-		loneRequestChain.For(nft.IPv6).In(table, answerUnlessContested(nft.IPv6, ndpTarget)...),
+		loneReplyChain.For(nft.IPv4).In(table, slices.Concat(replyByARP(s), sendCopy(s), restoreARP())...),
+		loneReplyChain.For(nft.IPv6).In(table, slices.Concat(replyByNDP(s), sendCopy(s), restoreNDP())...),
 	}
 }
 
@@ -43,13 +44,15 @@ func loneChains(table *nftables.Table, s Settings) []nft.Chain {
 func isUnicast() nft.Expr { return nft.PacketType.Is(unix.PACKET_HOST) }
 
 func contest(f nft.Family, vip nft.AddressField) nft.Expr {
-	return nft.All(nft.SkipInCopies(), vip.AddTo(contested.of(f), nft.DefaultTimeout))
+	return nft.All(nft.SkipInCopies(), vip.UpdateIn(contested.of(f), nft.DefaultTimeout))
 }
 
 func yieldIfContested(f nft.Family, vip nft.AddressField) nft.Expr {
 	return nft.All(nft.SkipInCopies(), vip.In(contested.of(f)), vip.DeleteFrom(lone.of(f)), nft.Return())
 }
 
+// classifyLoneARP also answers probes, or another pool would take the address for a free one. It answers the nodes of
+// other directors too: without a running director, they are clients.
 func classifyLoneARP(s Settings) []nft.Rule {
 	isAnnouncement := nft.All(nft.SkipInCopies(), arpSenderIP.In(lone.of(nft.IPv4)))
 	return []nft.Rule{
@@ -57,8 +60,8 @@ func classifyLoneARP(s Settings) []nft.Rule {
 		nft.NewRule("announced by a director", isUnicast(), isAnnouncement, contest(nft.IPv4, arpSenderIP)),
 		nft.NewRule("announced by a successor", isAnnouncement, yieldIfContested(nft.IPv4, arpSenderIP)),
 		nft.NewRule("announced by another host", isAnnouncement, nft.Return()),
-		nft.NewRule("probe of a director", arpTargetMAC.Is(ethernet.ProbeMAC[:]), contest(nft.IPv4, arpTargetIP), nft.Return()),
-		nft.NewRule("request", arpOperation.Is(uint16(ethernet.ARPRequest)), loneRequestChain.For(nft.IPv4).Goto()),
+		nft.NewRule("probe of a director", arpTargetMAC.Is(ethernet.ProbeMAC[:]), contest(nft.IPv4, arpTargetIP)),
+		nft.NewRule("request", arpOperation.Is(uint16(ethernet.ARPRequest)), loneReplyChain.For(nft.IPv4).Goto()),
 	}
 }
 
@@ -67,20 +70,12 @@ func classifyLoneNDP() []nft.Rule {
 		nft.NewRule("announced by a director", isUnicast(), isAdvertisement(), contest(nft.IPv6, ndpTarget)),
 		nft.NewRule("announced by a successor", isAdvertisement(), yieldIfContested(nft.IPv6, ndpTarget)),
 		nft.NewRule("no solicitation", nft.Not(isSolicitation()), nft.Return()),
-		nft.NewRule("probe of a director", flowLabel.Is(ethernet.ProbeFlowLabel), contest(nft.IPv6, ndpTarget), nft.Return()),
-	}, selectSolicitations(loneRequestChain))
-}
-
-// answerUnlessContested also answers the nodes of other directors. Without a running director, they are clients.
-func answerUnlessContested(f nft.Family, target nft.AddressField) []nft.Rule {
-	first := nft.NewRule("no other director", nft.SkipInCopies(), target.NotIn(contested.of(f)), nft.Counter(), replyChain.For(f).Goto())
-	// The calling chain would take the request for its own repetition.
-	last := nft.NewRule("do not return", nft.Accept())
-	return slices.Concat([]nft.Rule{first}, awaitRepetition(f, target), []nft.Rule{last})
+		nft.NewRule("probe of a director", flowLabel.Is(ethernet.ProbeFlowLabel), contest(nft.IPv6, ndpTarget)),
+	}, selectSolicitations(loneReplyChain))
 }
 
 // SetLone makes the kernel answer every request for the VIPs in add, without a time limit, until another director
-// takes over. It forgets that one has appeared. For the VIPs in remove, only Arm applies again.
+// takes over. For the VIPs in remove, only Arm applies again.
 func (t Tables) SetLone(link string, add, remove []netip.Addr) error {
 	if len(add)+len(remove) == 0 {
 		return nil
@@ -88,10 +83,7 @@ func (t Tables) SetLone(link string, add, remove []netip.Addr) error {
 	return t.write(link, func(conn *nftables.Conn) (err error) {
 		for _, f := range nft.Families {
 			vips := lone.in(tableOf(link), f)
-			err = errors.Join(err,
-				queueDeletion(conn, contested.in(tableOf(link), f), elementsOf(f, slices.Concat(add, remove), 0)),
-				queueDeletion(conn, vips, elementsOf(f, remove, 0)),
-				nft.QueueElements(conn, vips, nil, elementsOf(f, add, 0)))
+			err = errors.Join(err, queueDeletion(conn, vips, elementsOf(f, remove, 0)), nft.QueueElements(conn, vips, nil, elementsOf(f, add, 0)))
 		}
 		return err
 	})

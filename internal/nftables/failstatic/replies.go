@@ -32,14 +32,17 @@ const (
 	sourceMACOption, targetMACOption = 0x0101, 0x0201
 )
 
-// replyByARP swaps the IP addresses by way of the target's MAC address, which a request does not use.
+// swapARPAddresses swaps the IP addresses by way of the target's MAC address, which a request does not use.
 // A swap through registers has no nft syntax.
-func replyByARP(s Settings) []nft.Rule {
+func swapARPAddresses() nft.Rule {
 	spare := nft.NetworkHeader.Address(nft.IPv4, 18)
+	return nft.NewRule("swap the IP addresses", spare.SetTo(arpTargetIP), arpTargetIP.SetTo(arpSenderIP), arpSenderIP.SetTo(spare))
+}
+
+func replyByARP(s Settings) []nft.Rule {
 	return []nft.Rule{
-		nft.NewRule("swap the IP addresses", spare.SetTo(arpTargetIP), arpTargetIP.SetTo(arpSenderIP), arpSenderIP.SetTo(spare)),
+		swapARPAddresses(),
 		nft.NewRule("reply", arpTargetMAC.SetTo(arpSenderMAC), arpSenderMAC.Set(s.MAC[:]), arpOperation.Set(uint16(ethernet.ARPReply))),
-		sendBack(s),
 	}
 }
 
@@ -57,7 +60,7 @@ func replyByNDP(s Settings) []nft.Rule {
 			rules = append(rules, nft.NewRule("of a gateway", ndpTarget.Is(router), ndpFlags.Set(uint32(flags|ethernet.Router)<<24)))
 		}
 	}
-	return append(rules, sendBack(s))
+	return rules
 }
 
 // adjustChecksum accounts for the VIP replacing the destination in the pseudo-header, which the
@@ -72,7 +75,36 @@ func adjustChecksum() nft.Rule {
 	return nft.NewRule("checksum for the new addresses", steps, flagsWithoutChecksum.Set(0))
 }
 
-func sendBack(s Settings) nft.Rule {
-	return nft.NewRule("send it back", etherDestination.SetTo(nft.EtherSaddr),
-		nft.EtherSaddr.Set(s.MAC[:]), nft.DupToDevice(s.Index), nft.Drop())
+func sendToSource(s Settings) nft.Expr {
+	return nft.All(etherDestination.SetTo(nft.EtherSaddr), nft.EtherSaddr.Set(s.MAC[:]), nft.DupToDevice(s.Index))
+}
+
+func sendBack(s Settings) nft.Rule { return nft.NewRule("send it back", sendToSource(s), nft.Drop()) }
+
+// sendCopy is sendBack for a frame that continues to the director process, which sends its announcements to the
+// hosts that have asked. It restores the Ethernet header as that of a unicast request.
+func sendCopy(s Settings) []nft.Rule {
+	return []nft.Rule{
+		nft.NewRule("send a copy back", nft.Counter(), sendToSource(s)),
+		nft.NewRule("restore the MAC addresses", nft.EtherSaddr.SetTo(etherDestination), etherDestination.Set(s.MAC[:])),
+	}
+}
+
+// restoreARP undoes replyByARP.
+func restoreARP() []nft.Rule {
+	return []nft.Rule{
+		nft.NewRule("request", arpSenderMAC.SetTo(arpTargetMAC), arpOperation.Set(uint16(ethernet.ARPRequest))),
+		swapARPAddresses(),
+		nft.NewRule("pass it to the process", arpTargetMAC.Set(make([]byte, len(ethernet.MAC{}))), nft.Accept()),
+	}
+}
+
+// restoreNDP turns the result of replyByNDP into a unicast solicitation. Swapping the addresses keeps the checksum.
+func restoreNDP() []nft.Rule {
+	return []nft.Rule{
+		nft.NewRule("to the VIP", nft.IPv6.Saddr().SetTo(nft.IPv6.Daddr()), nft.IPv6.Daddr().SetTo(ndpTarget)),
+		nft.NewRule("with a MAC address", payloadLength.Is(ndpLength+optionLength),
+			optionHeader.Set(sourceMACOption), optionMAC.SetTo(nft.EtherSaddr)),
+		nft.NewRule("pass it to the process", ndpType.Set(uint16(ethernet.NDPSolicitation)<<8), ndpFlags.Set(0), nft.Accept()),
+	}
 }

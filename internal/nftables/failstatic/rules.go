@@ -70,10 +70,10 @@ func describe(s Settings) nft.Table {
 		ingress,
 		classifyChain.For(nft.IPv4).In(table, append(ignoreOthers(s), classifyARP(s)...)...),
 		classifyChain.For(nft.IPv6).In(table, append(ignoreOthers(s), classifyNDP()...)...),
-		requestChain.For(nft.IPv4).In(table, append(ignoreDirectors(s), awaitRepetition(nft.IPv4, arpTargetIP)...)...),
-		requestChain.For(nft.IPv6).In(table, append(ignoreDirectors(s), awaitRepetition(nft.IPv6, ndpTarget)...)...),
-		replyChain.For(nft.IPv4).In(table, replyByARP(s)...),
-		replyChain.For(nft.IPv6).In(table, replyByNDP(s)...),
+		requestChain.For(nft.IPv4).In(table, awaitRepetition(s, nft.IPv4, arpTargetIP)...),
+		requestChain.For(nft.IPv6).In(table, awaitRepetition(s, nft.IPv6, ndpTarget)...),
+		replyChain.For(nft.IPv4).In(table, append(replyByARP(s), sendBack(s))...),
+		replyChain.For(nft.IPv6).In(table, append(replyByNDP(s), sendBack(s))...),
 	)
 	t.Chains = append(t.Chains, loneChains(table, s)...)
 	for _, f := range nft.Families {
@@ -136,18 +136,13 @@ func selectSolicitations(next nft.ChainSpec) []nft.Rule {
 	}
 }
 
-func ignoreDirectors(s Settings) (rules []nft.Rule) {
+func awaitRepetition(s Settings, f nft.Family, target nft.AddressField) (rules []nft.Rule) {
 	for _, mac := range s.Directors {
 		rules = append(rules, nft.NewRule("from a director", nft.EtherSaddr.Is(mac[:]), nft.Accept()))
 	}
-	return rules
-}
-
-func awaitRepetition(f nft.Family, target nft.AddressField) []nft.Rule {
 	request := nft.Key(target, nft.EtherSaddr)
-	return []nft.Rule{
+	return append(rules,
 		nft.NewRule("repeated", nft.SkipInCopies(), request.In(requested.of(f)), target.AddTo(unanswered.of(f), nft.DefaultTimeout)),
 		nft.NewRule("no process answers", nft.SkipInCopies(), target.In(unanswered.of(f)), nft.Counter(), replyChain.For(f).Goto()),
-		nft.NewRule("leave it to the processes", nft.SkipInCopies(), request.UpdateIn(requested.of(f), nft.DefaultTimeout)),
-	}
+		nft.NewRule("leave it to the processes", nft.SkipInCopies(), request.UpdateIn(requested.of(f), nft.DefaultTimeout)))
 }
