@@ -109,10 +109,11 @@ func TestLoneKernel(t *testing.T) {
 	p.PatchPool(t, `{"spec":{"guard":"Enabled"}}`)
 	node.Director.Start(t)
 	awaitCopies(t, node, false)
-	node.Director.Kill(t)
+	node.AwaitCondition(t, v1alpha1.ConditionKernelAnswers, v1alpha1.ReasonAlone)
+	node.Director.Stop(t)
 	wantFirstRequestsAnswered(t)
 
-	t.Log("a second director takes over from the dead one")
+	t.Log("a second director takes over from the stopped one")
 	second := p.AddDirector(t)
 	p.AwaitHolder(t, second)
 	for version, vip := range map[string]string{"4": webVIP, "6": webVIP6} {

@@ -54,6 +54,9 @@ func poolStateOf(view *state.View, set peers.Set, name string) poolState {
 	}
 	p.settings.MAC, _ = ethernet.MACFrom(link.MAC)
 	p.settings.Directors, _ = set.MACs()
+	// A reply to probes also blocks a successor that does not know this node, because it has been deleted.
+	// Only sites that can have copies, which always reply, accept that in return for the protection from other pools.
+	p.settings.IgnoreProbes = !permitsCopies(view)
 	for group, g := range view.Groups {
 		if missesAnnouncements(g, link.Running) {
 			p.taken = p.taken.With(group)

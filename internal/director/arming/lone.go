@@ -68,7 +68,7 @@ func Copies(view *state.View, set peers.Set, rules Status) programmer.KernelAnsw
 	groups := loneGroupsOf(view, set)
 	copies := programmer.KernelAnswers{Groups: len(view.Groups), Decided: groups.off, Unconfigured: unconfigured(view.Links)}
 	switch {
-	case view.Host.Facts.AdoptsAddresses(), view.Pool.BGP.RestrictsL2():
+	case !permitsCopies(view):
 		copies.Decided = programmer.AllGroups
 	case rules.Unavailable && groups.on != 0:
 		copies.Decided |= groups.on
@@ -79,6 +79,10 @@ func Copies(view *state.View, set peers.Set, rules Status) programmer.KernelAnsw
 		copies.Decided |= groups.on
 	}
 	return copies
+}
+
+func permitsCopies(view *state.View) bool {
+	return !view.Host.Facts.AdoptsAddresses() && !view.Pool.BGP.RestrictsL2()
 }
 
 // unconfigured lists the interfaces without carrier, and their families without an address. A VIP would become

@@ -33,7 +33,7 @@ func enterLone(f nft.Family, target nft.AddressField) nft.Rule {
 func loneChains(table *nftables.Table, s Settings) []nft.Chain {
 	return []nft.Chain{
 		loneChain.For(nft.IPv4).In(table, classifyLoneARP(s)...),
-		loneChain.For(nft.IPv6).In(table, classifyLoneNDP()...),
+		loneChain.For(nft.IPv6).In(table, classifyLoneNDP(s)...),
 		loneReplyChain.For(nft.IPv4).In(table, slices.Concat(replyByARP(s), sendCopy(s), restoreARP())...),
 		loneReplyChain.For(nft.IPv6).In(table, slices.Concat(replyByNDP(s), sendCopy(s), restoreNDP())...),
 	}
@@ -51,8 +51,15 @@ func yieldIfContested(f nft.Family, vip nft.AddressField) nft.Expr {
 	return nft.All(nft.SkipInCopies(), vip.In(contested.of(f)), vip.DeleteFrom(lone.of(f)), nft.Return())
 }
 
-// classifyLoneARP also answers probes, or another pool would take the address for a free one. It answers the nodes of
-// other directors too: without a running director, they are clients.
+// afterProbe normally lets a probe continue to its reply, or another pool would take the address for a free one.
+func afterProbe(s Settings) nft.Expr {
+	if s.IgnoreProbes {
+		return nft.Return()
+	}
+	return nil
+}
+
+// classifyLoneARP also answers the nodes of other directors. Without a running director, they are clients.
 func classifyLoneARP(s Settings) []nft.Rule {
 	isAnnouncement := nft.All(nft.SkipInCopies(), arpSenderIP.In(lone.of(nft.IPv4)))
 	return []nft.Rule{
@@ -60,17 +67,17 @@ func classifyLoneARP(s Settings) []nft.Rule {
 		nft.NewRule("announced by a director", isUnicast(), isAnnouncement, contest(nft.IPv4, arpSenderIP)),
 		nft.NewRule("announced by a successor", isAnnouncement, yieldIfContested(nft.IPv4, arpSenderIP)),
 		nft.NewRule("announced by another host", isAnnouncement, nft.Return()),
-		nft.NewRule("probe of a director", arpTargetMAC.Is(ethernet.ProbeMAC[:]), contest(nft.IPv4, arpTargetIP)),
+		nft.NewRule("probe of a director", arpTargetMAC.Is(ethernet.ProbeMAC[:]), contest(nft.IPv4, arpTargetIP), afterProbe(s)),
 		nft.NewRule("request", arpOperation.Is(uint16(ethernet.ARPRequest)), loneReplyChain.For(nft.IPv4).Goto()),
 	}
 }
 
-func classifyLoneNDP() []nft.Rule {
+func classifyLoneNDP(s Settings) []nft.Rule {
 	return slices.Concat([]nft.Rule{
 		nft.NewRule("announced by a director", isUnicast(), isAdvertisement(), contest(nft.IPv6, ndpTarget)),
 		nft.NewRule("announced by a successor", isAdvertisement(), yieldIfContested(nft.IPv6, ndpTarget)),
 		nft.NewRule("no solicitation", nft.Not(isSolicitation()), nft.Return()),
-		nft.NewRule("probe of a director", flowLabel.Is(ethernet.ProbeFlowLabel), contest(nft.IPv6, ndpTarget)),
+		nft.NewRule("probe of a director", flowLabel.Is(ethernet.ProbeFlowLabel), contest(nft.IPv6, ndpTarget), afterProbe(s)),
 	}, selectSolicitations(loneReplyChain))
 }
 

@@ -32,6 +32,8 @@ type Settings struct {
 	Routers []netip.Addr
 	// Directors get no replies, because earlier versions do not mark their probes.
 	Directors []ethernet.MAC
+	// IgnoreProbes keeps a lone director's VIPs from answering the probes of other directors.
+	IgnoreProbes bool
 }
 
 // Tables manages the table of each announcement interface of a network namespace.
