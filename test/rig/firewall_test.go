@@ -57,7 +57,7 @@ func TestFirewalld(t *testing.T) {
 		s.worksAsStandby(t)
 		s.setFilter(t, "strict")
 		wantMentions(t, s.director.AwaitCondition(t, v1alpha1.ConditionInterfacesReady, v1alpha1.ReasonReversePathFiltered), "IPv6_rpfilter=no")
-		wantLVS(t, "why "+webVIP6, 1, v1alpha1.ReasonReversePathFiltered, "is a standby")
+		awaitLVS(t, "why "+webVIP6, 1, v1alpha1.ReasonReversePathFiltered, "is a standby")
 		s.wantBroken(t, "pod to hosts, IPv6", "process to hosts, IPv6")
 	})
 }
@@ -90,7 +90,7 @@ func (s firewallSite) followsAdvice(t *testing.T, clients ...string) {
 	var commands []string
 	var stops []func() load.Summary
 	for name, vip := range closedVIPs {
-		s.Serve(t, rigtest.Web(name, vip))
+		s.addHosts(t, name, vip)
 	}
 	for _, vip := range closedVIPs {
 		stops = append(stops, rigtest.Traffic(t, network.Client, load.Options{Address: rigtest.HTTP(vip), Rate: 2}))
@@ -114,13 +114,20 @@ func (s firewallSite) followsAdvice(t *testing.T, clients ...string) {
 	}
 }
 
+// addHosts is Serve for a VirtualServer that may not become Ready.
+func (s firewallSite) addHosts(t *testing.T, name, vip string) {
+	t.Helper()
+	rigtest.AddVIP(t, network.RS1, vip)
+	rigtest.AddVIP(t, network.RS2, vip)
+	s.Create(t, rigtest.Web(name, vip))
+	s.director.AwaitRealServers(t, vip, 2)
+}
+
 // addServers adds a standby with a pod, "mail" with egress for both pods, and external hosts in each family.
 func (s firewallSite) addServers(t *testing.T) {
 	t.Helper()
-	for name := range closedVIPs {
-		rigtest.Must(t, s.API.Delete(t.Context(), s.VirtualServer(t, name)))
-	}
-	s.Serve(t, rigtest.Web("hosts", mhVIP), rigtest.Web("hosts-ipv6", mhVIP6))
+	s.Serve(t, rigtest.Web("hosts", mhVIP))
+	s.addHosts(t, "hosts-ipv6", mhVIP6)
 	startRoutedPod(t, s.AddDirector(t))
 	s.Create(t, mailServer(func(spec *spec) { spec.Egress = &v1alpha1.Egress{} }))
 	s.director.AwaitRealServers(t, webVIP6, 2)
@@ -172,9 +179,9 @@ func (s firewallSite) reportsStrictFilter(t *testing.T) {
 	transitions := s.Lease(t, 0).Spec.LeaseTransitions
 	s.wantBroken(t, "client to pods, IPv6", "pod to hosts, IPv6", "process to hosts, IPv6", "egress, IPv6")
 	s.awaitReasons(t, v1alpha1.ReasonReversePathFiltered, v1alpha1.ReasonReversePathFiltered, v1alpha1.ReasonLocalClientsFiltered)
-	wantLVS(t, "why "+webVIP6, 1, v1alpha1.ReasonReversePathFiltered, "IPv6_rpfilter=no")
-	wantLVS(t, "why "+mhVIP6, 1, v1alpha1.ReasonLocalClientsFiltered, "IPv6_rpfilter=no")
-	wantLVS(t, "why "+rigtest.HTTP(webVIP), 0)
+	awaitLVS(t, "why "+webVIP6, 1, v1alpha1.ReasonReversePathFiltered, "IPv6_rpfilter=no")
+	awaitLVS(t, "why "+mhVIP6, 1, v1alpha1.ReasonLocalClientsFiltered, "IPv6_rpfilter=no")
+	awaitLVS(t, "why "+rigtest.HTTP(webVIP), 0)
 	// This is longer than a director with a closed firewall takes to hand over.
 	stop := rigtest.Traffic(t, network.Client, load.Options{Address: rigtest.HTTP(webVIP), Rate: 2})
 	time.Sleep(30 * time.Second)
@@ -214,7 +221,7 @@ func (s firewallSite) worksThrough(t *testing.T, reload string) {
 	}
 	s.wantBroken(t)
 	s.awaitReasons(t, v1alpha1.ReasonReady, v1alpha1.ReasonReady, v1alpha1.ReasonReady)
-	wantLVS(t, "why "+webVIP6, 0)
+	awaitLVS(t, "why "+webVIP6, 0)
 	s.AwaitHolder(t, s.director)
 }
 
@@ -223,7 +230,7 @@ func (s firewallSite) worksAsStandby(t *testing.T) {
 	s.director.Cordon(t, true)
 	s.AwaitHolder(t, s.Directors[1])
 	s.director.AwaitCondition(t, v1alpha1.ConditionEarlyTakeover, v1alpha1.ReasonReady)
-	s.HoldFrom(t, network.RS1, rigtest.HTTP(webVIP), 1)
-	awaitOutput(t, 30*time.Second, s.director.Name, "ipvsadm -Lnc", rigtest.RS1IP+":", true)
+	s.HoldFrom(t, network.Router, rigtest.HTTP(webVIP), 1)
+	awaitOutput(t, 30*time.Second, s.director.Name, "ipvsadm -Lnc", "192.168.11.1:", true)
 	s.wantBroken(t)
 }
