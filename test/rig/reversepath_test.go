@@ -57,7 +57,7 @@ func TestReversePathFilterOnWorkers(t *testing.T) {
 
 	t.Log("a tunnel")
 	host := network.Worker(3)
-	host.Remote = true
+	host.Bridge = "remote" // Host.Remote does not apply to nodes.
 	host.Addresses = []string{"192.168.12.33/24", "fd00:12::33/64"}
 	host.Setup = []string{"route add 192.168.11.0/24 via 192.168.12.1", "route add fd00:11::/64 via fd00:12::1"}
 	node = s.addFilteringWorker(t, host, "true")
