@@ -38,6 +38,9 @@ func runCommand(ctx context.Context, o options, stderr io.Writer) error {
 			return errors.Join(err, restore(ctx, dir, host))
 		}
 		log.Info("Configured this host as a real server", "vips", o.vips, "version", version.Get())
+		if err := notifyReady(ctx); err != nil {
+			log.Warn("Could not report readiness to systemd", "error", err)
+		}
 		if o.once {
 			return nil
 		}

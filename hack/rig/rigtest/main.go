@@ -121,6 +121,11 @@ func runInGuest(ctx context.Context, options Options) (code int, err error) {
 	if err != nil {
 		return 0, err
 	}
+	if systemd {
+		if err := addSystemdFiles(files); err != nil {
+			return 0, err
+		}
+	}
 	r, err := rig.Start(ctx, rig.Config{
 		Product: *product, Commands: []string{"director", "realserver", "manager"}, Tools: []string{"./hack/lab/responder"},
 		Files: files, Kernel: choice, MemoryMiB: 3072, CoarseTimers: true, VirtualTime: options.VirtualTime || *virtual,

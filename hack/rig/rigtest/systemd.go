@@ -1,21 +1,42 @@
 package rigtest
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
 	"github.com/lvs-operator/lvs-operator/hack/rig"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
 //go:embed systemd-init.sh
 var systemdInit string
+
+// Files in the guest, for tests that match Options.Systemd.
+const (
+	// RealServerUnit is the product's realserver.service.
+	RealServerUnit = network.BinDir + "/realserver.service"
+	// ExternalHostsGuide is docs/guides/external-hosts.md.
+	ExternalHostsGuide = network.BinDir + "/external-hosts.md"
+)
+
+func addSystemdFiles(files map[string]string) error {
+	tools, err := toolchain.New(os.Stdout)
+	if err != nil {
+		return err
+	}
+	files[filepath.Base(RealServerUnit)] = filepath.Join(cmp.Or(*product, tools.Root), "hack/release/packaging/realserver.service")
+	files[filepath.Base(ExternalHostsGuide)] = filepath.Join(tools.Root, "docs/guides/external-hosts.md")
+	return nil
+}
 
 // Systemd is Debian's userland on a host. It shares only the network namespace and network.BinDir with the host's
 // other programs, such as a director.
