@@ -310,7 +310,7 @@ func (c *cluster) forward(ctx context.Context, sites, servers, own, terms chan<-
 		}
 		for key := range keys {
 			send(servers, key)
-			if c.director.IsGateway(key.Addr) {
+			if slices.Contains(c.director.Gateways(), key.Addr) {
 				send(own, all)
 			}
 		}

@@ -196,9 +196,3 @@ func (d *Director) Locate(vip netip.Addr) Location {
 	}
 	return at
 }
-
-// IsGateway reports whether an address is a gateway of the director's pool.
-func (d *Director) IsGateway(addr netip.Addr) bool {
-	s := d.current()
-	return s != nil && slices.Contains(s.env.View().Pool.Gateways, addr)
-}
