@@ -90,21 +90,26 @@ func (l *Links) convertScopes(ctx context.Context) error {
 	return nil
 }
 
-// AddHidden gives a link an IPv4 address that no program takes for the node's. With global scope,
-// systemd-resolved would return it for the node's name. An existing address keeps its scope.
-func (l *Links) AddHidden(link netlink.Link, addr netip.Addr) error {
-	return l.ns.Route.AddrReplace(link, hiddenAddress(addr))
+// HiddenAddress is an IPv4 address that no program takes for the node's. With global scope, systemd-resolved
+// would return it for the node's name.
+type HiddenAddress struct {
+	Links *Links
+	Addr  netip.Addr
 }
 
-// Hide converts a global address of an earlier version to the form of AddHidden, if the link has it.
-// It dumps the addresses of all links.
-func (l *Links) Hide(ctx context.Context, link netlink.Link, addr netip.Addr) error {
-	all, err := l.ListAddresses(ctx, link)
-	outdated := func(a netlink.Addr) bool { return prefixOf(a).Addr() == addr && !isHidden(a) }
+// Add gives the address to a link. An existing address keeps its scope.
+func (h HiddenAddress) Add(link netlink.Link) error {
+	return h.Links.ns.Route.AddrReplace(link, hiddenAddress(h.Addr))
+}
+
+// Convert replaces the global address of an earlier version, if the link has it. It dumps the addresses of all links.
+func (h HiddenAddress) Convert(ctx context.Context, link netlink.Link) error {
+	all, err := h.Links.ListAddresses(ctx, link)
+	outdated := func(a netlink.Addr) bool { return prefixOf(a).Addr() == h.Addr && !isHidden(a) }
 	if err != nil || !slices.ContainsFunc(all, outdated) {
 		return err
 	}
-	return l.convertScope(link, addr)
+	return h.Links.convertScope(link, h.Addr)
 }
 
 func hiddenAddress(addr netip.Addr) *netlink.Addr {

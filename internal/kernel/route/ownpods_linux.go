@@ -77,13 +77,14 @@ func (d *Delivery) prepareOwnPods(ctx context.Context) (int, error) {
 }
 
 func (d *Delivery) addAddress(ctx context.Context, end netlink.Link) error {
+	address := netdev.HiddenAddress{Links: d.links, Addr: ownPodsAddress}
 	if !d.converted {
-		if err := d.links.Hide(ctx, end, ownPodsAddress); err != nil {
+		if err := address.Convert(ctx, end); err != nil {
 			return err
 		}
 		d.converted = true
 	}
-	return d.links.AddHidden(end, ownPodsAddress)
+	return address.Add(end)
 }
 
 func (d *Delivery) applySettings(ctx context.Context, repaired func(string)) error {

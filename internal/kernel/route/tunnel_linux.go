@@ -259,9 +259,10 @@ func (e *TunnelEnd) ensureAddress(ctx context.Context, device netlink.Link) erro
 	if err != nil {
 		return err
 	}
+	address := netdev.HiddenAddress{Links: e.links, Addr: tunnelAddress}
 	isOurs := func(a netlink.Addr) bool { return netdev.FromIP(a.IP.To4()) == tunnelAddress }
 	if slices.ContainsFunc(addresses, isOurs) {
-		return e.links.Hide(ctx, device, tunnelAddress)
+		return address.Convert(ctx, device)
 	}
 	if len(addresses) > 0 {
 		return nil
@@ -269,7 +270,7 @@ func (e *TunnelEnd) ensureAddress(ctx context.Context, device netlink.Link) erro
 	if err := e.sysctls.Record.Add(addressPrefix+device.Attrs().Name, "", tunnelAddress.String()); err != nil {
 		return err
 	}
-	return e.links.AddHidden(device, tunnelAddress)
+	return address.Add(device)
 }
 
 // restoreDevice undoes open.
