@@ -331,8 +331,8 @@ const (
 	// ReasonAlone means that the pool has no standby, so the kernel answers for the VIPs.
 	ReasonAlone = "Alone"
 
-	// ReasonNodeAddressDetection means that the kernel never answers for the VIPs, because Talos or
-	// Cilium would take them for addresses of the node.
+	// ReasonNodeAddressDetection means that the kernel does not answer for the VIPs: its rules are
+	// unavailable, and Talos or Cilium would take copies of the VIPs for addresses of the node.
 	ReasonNodeAddressDetection = "NodeAddressDetection"
 
 	// ReasonPeerPresent means that another director could take over, so the kernel must not answer

@@ -8,11 +8,12 @@ import (
 )
 
 // TestWithoutIPv6 follows the README on hardened nodes. One has no IPv6 in its kernel, and the other has the sysctl
-// disable_ipv6 on every interface. Each is the active director for a time.
+// disable_ipv6 on every interface. Each is the active director for a time. The test also covers the production
+// checklist's size of the connection table, which needs a kubelet too.
 func TestWithoutIPv6(t *testing.T) {
 	nodes := smokeNodes()
 	nodes.KernelParameters = map[string]string{director1: "ipv6.disable=1", director2: "ipv6.disable_ipv6=1"}
-	s := &smoke{suite: newLab(t, nodes)}
+	s := &smoke{suite: newLab(t, nodes), helmFlags: []string{"--set", "director.connectionTableBits=16"}}
 	s.step(t, "install", s.install)
 	s.step(t, "expose", s.expose)
 	s.step(t, "no node has IPv6", func(t *testing.T) {
@@ -22,6 +23,7 @@ func TestWithoutIPv6(t *testing.T) {
 			}
 		}
 	})
+	s.step(t, "the connection table has the chart's size", func(t *testing.T) { s.awaitIPVS(t, "size=65536", "-Ln") })
 	s.step(t, "no program logs a failure", s.wantNoAddressFamilyErrors)
 	s.step(t, "the active director loses power", s.cutPower)
 	s.step(t, "its node returns", s.restorePower)

@@ -33,6 +33,8 @@ type smoke struct {
 	hashedVIP string
 	// lost is the node whose power is cut.
 	lost string
+	// helmFlags are added to the README's command.
+	helmFlags []string
 }
 
 // TestSmoke follows the README on real kubelets. CI runs it on hosts of any speed, so it asserts
@@ -81,7 +83,7 @@ func (s *smoke) install(t *testing.T) {
 	s.initialState = s.nodeStates(t)
 	noError(t, s.deployment.Kubectl(t.Context(), readme.Command(t, "kubectl apply")...))
 	install := readme.CommandIn(t, s.deployment.Root, "helm install")
-	noError(t, s.deployment.Helm(t.Context(), append(install, "--set", s.deployment.ImageValues())...))
+	noError(t, s.deployment.Helm(t.Context(), slices.Concat(install, []string{"--set", s.deployment.ImageValues()}, s.helmFlags)...))
 	s.awaitPair(t)
 }
 
