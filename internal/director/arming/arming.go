@@ -154,7 +154,8 @@ func (a *Armer) Run(ctx context.Context) error {
 			a.publish(Status{Answers: len(a.lone) > 0})
 			continue
 		}
-		if failures++; failures >= maxFailures {
+		failures++
+		if failures >= maxFailures {
 			a.publish(Status{Answers: a.foundLone, Unavailable: true})
 		}
 		a.env.RetryLog.Warn("Failed to let the kernel answer for VIPs while the director is down; retrying", "error", err)

@@ -92,7 +92,8 @@ func unconfigured(links []state.Link) (all []programmer.LinkFamily) {
 	for _, link := range links {
 		for _, is4 := range []bool{true, false} {
 			hasAddress := slices.ContainsFunc(link.Addresses, func(p netip.Prefix) bool { return p.Addr().Is4() == is4 })
-			if link.Observed && (!link.Running || !hasAddress) {
+			configured := link.Running && hasAddress
+			if link.Observed && !configured {
 				all = append(all, programmer.LinkFamily{Link: link.Interface, Is4: is4})
 			}
 		}

@@ -169,7 +169,9 @@ func (d *Delivery) addRoute(to, node netip.Addr, via exits, existing netlink.Rou
 		// systemd-networkd deletes routes of any other protocol.
 		Protocol: unix.RTPROT_KERNEL, Table: unix.RT_TABLE_MAIN,
 	}
-	switch reach, err := lookUp(d.ns, node); {
+	reach, err := lookUp(d.ns, node)
+	beyondUplink := reach.Gateway.IsValid() || reach.Link != d.uplink
+	switch {
 	case err != nil:
 		return err
 	case reach.Local:
@@ -180,7 +182,7 @@ func (d *Delivery) addRoute(to, node netip.Addr, via exits, existing netlink.Rou
 			return err
 		}
 		desired.LinkIndex = other.Attrs().Index
-	case d.racks && (reach.Gateway.IsValid() || reach.Link != d.uplink):
+	case d.racks && beyondUplink:
 		// The route only gives IPVS a source and an MTU. The packet is routed again with the node's address.
 		desired.Gw = nil
 		desired.Flags = 0

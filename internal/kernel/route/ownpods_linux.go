@@ -69,7 +69,8 @@ func (d *Delivery) prepareOwnPods(ctx context.Context) (int, error) {
 			IP: gateway.AsSlice(), HardwareAddr: end.Attrs().HardwareAddr,
 		})
 		// The kernel refuses the neighbor without IPv6. It then also refuses a route through it, which is reported.
-		if err != nil && (is4 || !isRefusal(err)) {
+		lacksIPv6 := !is4 && isRefusal(err)
+		if err != nil && !lacksIPv6 {
 			return 0, err
 		}
 	}
