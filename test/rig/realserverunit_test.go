@@ -36,7 +36,7 @@ func TestRealServerUnderSystemd(t *testing.T) {
 
 	for name, options := range map[string]string{
 		"applications bind the VIPs": "",
-		"with all options":              "--tunnel --tunnel-from 192.168.11.0/24,fd00:11::/64 --forward-local-clients",
+		"with all options":           "--tunnel --tunnel-from 192.168.11.0/24,fd00:11::/64 --forward-local-clients",
 	} {
 		t.Run(name, func(t *testing.T) {
 			h.configure(t, vips, options)
