@@ -9,6 +9,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/plan/egress"
+	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
 // directorsObstacle returns why the directors of a pool would drop the replies to a VIP, or "".
@@ -39,13 +40,15 @@ func olderDirector(directors []*v1alpha1.Director) string {
 }
 
 // unableDirector describes a director that gets the replies to a VIP and lacks a module to return them. A standby
-// counts only with BGP, or if no director is able. Otherwise adding one would take the VIP from working pods.
+// counts only if BGP advertises the VIP, or if no director is able.
+// Otherwise adding one would take the VIP from working pods.
 func unableDirector(directors []*v1alpha1.Director, pool *v1alpha1.DirectorPoolSpec, vip netip.Addr) string {
 	anyAble := slices.ContainsFunc(directors, func(d *v1alpha1.Director) bool { return missingForEgress(d, vip) == "" })
 	group := int32(election.GroupOf(vip, int(pool.Election.Groups)))
+	advertised := pool.BGP != nil && parsed.RoutePolicy(pool.BGP, vip).Announce != v1alpha1.AnnounceL2
 	for _, d := range directors {
 		active := slices.ContainsFunc(d.Status.Groups, func(g v1alpha1.GroupStatus) bool { return g.Group == group })
-		getsReplies := active || pool.BGP != nil || !anyAble
+		getsReplies := active || advertised || !anyAble
 		if module := missingForEgress(d, vip); module != "" && getsReplies {
 			return fmt.Sprintf("director %s cannot return replies for %s, because its kernel lacks %s; pods keep their usual address",
 				d.Name, vip, module)
