@@ -96,7 +96,9 @@ func Time(t time.Time) metav1.Time { return metav1.NewTime(t.Truncate(time.Secon
 func Syncing(s handoff.SyncStatus, others []peers.Peer) conditions.Syncing {
 	syncing := conditions.Syncing{Disabled: !s.Enabled, Running: s.Running, Ports: s.Ports, AddressLost: s.AddressLost}
 	for _, p := range others {
-		if !p.OtherRack {
+		// The status of a dead director is stale.
+		alive := p.Live || p.Sync.Forwards
+		if alive && !p.OtherRack {
 			syncing.Peers = append(syncing.Peers, conditions.SyncPeer{
 				Node: p.Node, Source: p.SyncAddress, Ports: p.Sync.Ports, Failed: p.Sync.Failed, Forwards: p.Sync.Forwards,
 			})

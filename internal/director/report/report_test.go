@@ -85,9 +85,16 @@ func TestStatusListsMissingModules(t *testing.T) {
 }
 
 func TestSyncIgnoresOtherRacks(t *testing.T) {
-	others := []peers.Peer{{Node: "near", Sync: peers.SyncReport{Ports: 2}}, {Node: "far", OtherRack: true}}
+	others := []peers.Peer{{Node: "near", Live: true, Sync: peers.SyncReport{Ports: 2}}, {Node: "far", Live: true, OtherRack: true}}
 	got := Syncing(handoff.SyncStatus{}, others).Peers
 	if len(got) != 1 || got[0].Node != "near" || got[0].Ports != 2 {
 		t.Errorf("the peers are %+v, want only near", got)
+	}
+}
+
+func TestSyncIgnoresDeadPeers(t *testing.T) {
+	others := []peers.Peer{{Node: "dead", Sync: peers.SyncReport{Ports: 8}}, {Node: "restarting", Sync: peers.SyncReport{Forwards: true}}}
+	if got := Syncing(handoff.SyncStatus{}, others).Peers; len(got) != 1 || got[0].Node != "restarting" {
+		t.Errorf("the peers are %+v, want only the one that forwards", got)
 	}
 }
