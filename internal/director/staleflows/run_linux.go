@@ -16,6 +16,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/platform/datagram"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -24,6 +25,8 @@ const (
 	settleTime = 300 * time.Millisecond
 	// maxQueued messages wait for it. That suffices for a million flows.
 	maxQueued = 1024
+	// bufferBytes holds a burst of messages, which overflows a socket buffer of the default size.
+	bufferBytes = 4 << 20
 )
 
 // Run corrects the messages for a running daemon in this process's network namespace, until ctx ends or a socket
@@ -71,6 +74,7 @@ func (l *listener) open(device string) error {
 	}
 	file := os.NewFile(uintptr(fd), "sync")
 	defer func() { _ = file.Close() }()
+	datagram.SetBuffers(fd, bufferBytes)
 	err = errors.Join(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1), unix.BindToDevice(fd, device), bind(fd))
 	if err != nil {
 		return err
