@@ -113,6 +113,12 @@ type RealServerNodeStatus struct {
 	// +optional
 	Egress []NodeEgress `json:"egress,omitempty"`
 
+	// reversePathFilters are the rules in the node's firewall that drop IPv6 connections to its pods.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=8
+	// +optional
+	ReversePathFilters []ReversePathFilter `json:"reversePathFilters,omitempty"`
+
 	// capabilities are the behaviors that the agent has enabled. It enables ServiceDNAT only if
 	// all directors support it. New Services get port ranges only if all agents list PortRanges.
 	// +listType=set

@@ -1,11 +1,8 @@
 package realserver
 
 import (
-	"cmp"
 	"context"
-	"maps"
 	"net/netip"
-	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -13,77 +10,123 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/egress"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
-// filterPollInterval is long, because kube-proxy can have tens of thousands of chains.
-const filterPollInterval = 30 * time.Second
+// The intervals are long, because kube-proxy can have tens of thousands of chains.
+const (
+	filterPollInterval = 30 * time.Second
+	// newArrivalInterval applies while an Arrival has not been examined.
+	newArrivalInterval = 5 * time.Second
+)
+
+// Arrival is IPv6 traffic for the node's pods that arrives on one of Replies.Uplinks, or on netstate.TunnelLink6.
+type Arrival struct {
+	Link string
+	// Service has only the VIP for the replies of egress.
+	Service netstate.ServiceKey
+	Egress  bool
+}
 
 // filterMonitor detects a reverse path filter that drops the IPv6 packets for the node's pods. It reads the
 // firewall only while they arrive through a tunnel, or on another interface than that of the default route.
 type filterMonitor struct {
-	nextPoll time.Time
-	// byLink has the result of Replies.Filter for each such interface.
-	byLink map[string]string
-	// services is the problem of the node's services, and egress that of each VirtualServer's egress.
-	services string
+	lastPoll time.Time
+	// found has the last result of Replies.Filters.
+	found map[Arrival]telemetry.Filter
+	// services has the filter of each affected VIP, and egress the problem of each VirtualServer's egress.
+	services map[netip.Addr]telemetry.Filter
 	egress   map[types.NamespacedName]string
 }
 
-// poll rereads the firewall if it is due or an interface is new. It returns when to call it again, or 0.
+// poll rereads the firewall if it is due. It returns when to call it again, or 0.
 func (m *filterMonitor) poll(
 	ctx context.Context, replies Replies, hop netstate.LastHop, outgoing egress.Node, now time.Time,
 ) time.Duration {
-	due := !now.Before(m.nextPoll)
-	if due {
-		m.nextPoll = now.Add(filterPollInterval)
-	}
-	before := m.byLink
-	m.byLink = map[string]string{}
-	filterOn := func(link string) string {
-		if _, done := m.byLink[link]; done || link == "" {
-			return m.byLink[link]
-		}
-		problem, known := before[link]
-		if due || !known {
-			problem = readFilter(ctx, replies, link, problem)
-		}
-		m.byLink[link] = problem
-		return problem
-	}
-	m.services = ""
-	for _, link := range asymmetricLinks(hop) {
-		m.services = cmp.Or(m.services, filterOn(link))
-	}
-	m.egress = map[types.NamespacedName]string{}
-	for vip, source := range outgoing.Rules.Sources {
-		if vip.Is6() {
-			m.egress[outgoing.Owners[vip]] = filterOn(markedLink(hop, source.Mark))
-		}
-	}
-	if len(m.byLink) == 0 {
+	arrivals := asymmetricArrivals(hop, outgoing)
+	if len(arrivals) == 0 {
+		*m = filterMonitor{}
 		return 0
 	}
-	return m.nextPoll.Sub(now)
-}
-
-func readFilter(ctx context.Context, replies Replies, link, previous string) string {
-	problem, err := replies.Filter(ctx, link)
-	if err != nil {
-		log.FromContext(ctx).Error(err, "Failed to search the firewall for a reverse path filter")
-		return previous
+	if !now.Before(m.nextPoll(arrivals)) {
+		m.lastPoll = now
+		m.read(ctx, replies, arrivals)
 	}
-	return problem
-}
-
-// asymmetricLinks returns the sorted interfaces on which the clients of IPv6 services arrive, apart from the usual one.
-func asymmetricLinks(hop netstate.LastHop) []string {
-	links := map[string]struct{}{}
-	for service, backends := range hop.Services {
-		if link := arrivalLink(hop, service.Key.Addr, backends); link != "" {
-			links[link] = struct{}{}
+	m.services = filtersByVIP(arrivals, m.found)
+	m.egress = map[types.NamespacedName]string{}
+	for _, a := range arrivals {
+		if filter := m.found[a]; a.Egress && filter.DropsAll() {
+			m.egress[outgoing.Owners[a.Service.Key.Addr]] = filter.Message
 		}
 	}
-	return slices.Sorted(maps.Keys(links))
+	return m.nextPoll(arrivals).Sub(now)
+}
+
+func (m *filterMonitor) nextPoll(arrivals []Arrival) time.Time {
+	for _, a := range arrivals {
+		if _, known := m.found[a]; !known {
+			return m.lastPoll.Add(newArrivalInterval)
+		}
+	}
+	return m.lastPoll.Add(filterPollInterval)
+}
+
+// read keeps the previous results if it fails.
+func (m *filterMonitor) read(ctx context.Context, replies Replies, arrivals []Arrival) {
+	filters, err := replies.Filters(ctx, arrivals)
+	if err != nil {
+		log.FromContext(ctx).Error(err, "Failed to search the firewall for a reverse path filter")
+	}
+	found := make(map[Arrival]telemetry.Filter, len(arrivals))
+	for i, a := range arrivals {
+		found[a] = m.found[a]
+		if err == nil {
+			found[a] = filters[i]
+		}
+	}
+	m.found = found
+}
+
+// filtersByVIP returns the worst filter among the services of each VIP. It is uncertain if some of them may pass.
+func filtersByVIP(arrivals []Arrival, found map[Arrival]telemetry.Filter) map[netip.Addr]telemetry.Filter {
+	byVIP := map[netip.Addr]telemetry.Filter{}
+	mayPass := map[netip.Addr]bool{}
+	for _, a := range arrivals {
+		filter, known := found[a]
+		if !known || a.Egress {
+			continue
+		}
+		// The route to a client on a second network itself leads back through the same interface.
+		if filter.Message != "" && a.Link != netstate.TunnelLink6 {
+			filter.Message = "for clients behind a router, " + filter.Message
+			filter.Uncertain = true
+		}
+		vip := a.Service.Key.Addr
+		mayPass[vip] = mayPass[vip] || !filter.DropsAll()
+		if filter.Precedes(byVIP[vip]) {
+			byVIP[vip] = filter
+		}
+	}
+	for vip, filter := range byVIP {
+		filter.Uncertain = mayPass[vip]
+		byVIP[vip] = filter
+	}
+	return byVIP
+}
+
+// asymmetricArrivals returns the traffic that does not arrive on the usual interface, in any order.
+func asymmetricArrivals(hop netstate.LastHop, outgoing egress.Node) (arrivals []Arrival) {
+	for service, backends := range hop.Services {
+		if link := arrivalLink(hop, service.Key.Addr, backends); link != "" {
+			arrivals = append(arrivals, Arrival{Link: link, Service: service})
+		}
+	}
+	for vip, source := range outgoing.Rules.Sources {
+		if link := markedLink(hop, source.Mark); link != "" && vip.Is6() {
+			arrivals = append(arrivals, Arrival{Link: link, Service: netstate.ServiceKey{Key: netstate.Key{Addr: vip}}, Egress: true})
+		}
+	}
+	return arrivals
 }
 
 func arrivalLink(hop netstate.LastHop, vip netip.Addr, backends netstate.Backends) string {

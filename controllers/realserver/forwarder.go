@@ -19,6 +19,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // startupPollInterval is how often health checks are polled during startup. A first failure does
@@ -49,9 +50,8 @@ type Replies interface {
 	Uplinks() []string
 	// LinkOf returns the one of Uplinks that has an address of the node, or "".
 	LinkOf(netip.Addr) string
-	// Filter describes a reverse path filter that drops the IPv6 packets of remote clients on one of Uplinks, or on
-	// netstate.TunnelLink6. It returns "" if there is none.
-	Filter(ctx context.Context, link string) (string, error)
+	// Filters returns the reverse path filter that drops the packets of remote hosts for each Arrival, or the zero Filter.
+	Filters(context.Context, []Arrival) ([]telemetry.Filter, error)
 }
 
 // Forwarder programs the last hop: the node forwards traffic from directors to the pods that
@@ -232,8 +232,8 @@ func (f *Forwarder) outcome() conditions.NodeOutcome {
 		Tracking:     f.monitors.conntrack.status(f.Now()),
 		Unnumbered:   f.Replies.Unnumbered(),
 		Egress:       f.Egress.reports(f.monitors.filters.egress),
+		Filters:      f.monitors.filters.services,
 	}
-	outcome.Tracking.Filter = f.monitors.filters.services
 	for name := range f.last.applied.VirtualServers {
 		outcome.ForwardedVirtualServers = append(outcome.ForwardedVirtualServers, name.String())
 	}

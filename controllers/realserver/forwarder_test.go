@@ -17,6 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/removal"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // fakeLastHop records the latest table.
@@ -248,14 +249,17 @@ func TestUnhealthyPodGetsNoConnections(t *testing.T) {
 type fakeReplies struct {
 	networks []netip.Prefix
 	links    []string
-	// filters holds the result of Filter for each interface, and reads counts its calls.
+	// filters holds the message for each interface, and reads counts the calls of Filters.
 	filters map[string]string
 	reads   int
 }
 
-func (f *fakeReplies) Filter(_ context.Context, link string) (string, error) {
+func (f *fakeReplies) Filters(_ context.Context, arrivals []Arrival) (filters []telemetry.Filter, _ error) {
 	f.reads++
-	return f.filters[link], nil
+	for _, a := range arrivals {
+		filters = append(filters, telemetry.Filter{Message: f.filters[a.Link]})
+	}
+	return filters, nil
 }
 
 func (*fakeReplies) Unnumbered() []netip.Prefix { return nil }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -48,16 +49,26 @@ func (w statusWriter) write(ctx context.Context, state nodeState) error {
 	if !conditions.RealServerNodeDiffers(&node, status) {
 		return nil
 	}
-	apply, err := conditions.RealServerNodeApply(&node, status)
-	if err != nil {
-		return err
+	err = w.apply(ctx, &node, status)
+	if err != nil && strings.Contains(err.Error(), "reversePathFilters") {
+		// Server-side apply rejects a field that an older CRD lacks, and directors need the rest of the status.
+		status.ReversePathFilters = nil
+		err = w.apply(ctx, &node, status)
 	}
-	if err := w.client.Status().Apply(ctx, client.ApplyConfigurationFromUnstructured(apply),
-		client.FieldOwner(conditions.RealServerNodeManager), client.ForceOwnership); err != nil {
+	if err != nil {
 		return fmt.Errorf("writing the status of RealServerNode %s: %w", w.node, err)
 	}
 	w.emitEvents(&node, status.Conditions)
 	return nil
+}
+
+func (w statusWriter) apply(ctx context.Context, node *v1alpha1.RealServerNode, status v1alpha1.RealServerNodeStatus) error {
+	apply, err := conditions.RealServerNodeApply(node, status)
+	if err != nil {
+		return err
+	}
+	return w.client.Status().Apply(ctx, client.ApplyConfigurationFromUnstructured(apply),
+		client.FieldOwner(conditions.RealServerNodeManager), client.ForceOwnership)
 }
 
 // create makes the Node the owner, so that the RealServerNode is garbage collected with it.

@@ -28,7 +28,7 @@ func (n *NodeStore) addAgentsTo(s *plan.Snapshot) {
 			s.Nodes[name] = plan.Node{
 				Addresses: agent.host.addrs, Internal: n.nodes[name].internal, Forwards: agent.forwarded, Pods: agent.pods,
 				Problem: agent.problem, ServiceDNAT: agent.serviceDNAT, PortRanges: agent.portRanges, DeliveryProbe: agent.deliveryProbe,
-				ReadySince: n.nodes[name].readySince, Egress: agent.egress, Filter: agent.filter,
+				ReadySince: n.nodes[name].readySince, Egress: agent.egress, Filters: agent.filters,
 			}
 		}
 	}

@@ -13,7 +13,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // nodeInfo is the part of a Node that plans depend on.
@@ -95,17 +97,7 @@ type agentInfo struct {
 	portRanges    bool
 	deliveryProbe bool
 	egress        map[types.NamespacedName]v1alpha1.NodeEgress
-	// filter is the message of filterCondition.
-	filter string
-}
-
-// filterCondition returns the condition with which an agent reports a reverse path filter, or nil.
-func filterCondition(node *v1alpha1.RealServerNode) *metav1.Condition {
-	tracked := meta.FindStatusCondition(node.Status.Conditions, v1alpha1.ConditionConnectionsTracked)
-	if tracked == nil || tracked.Reason != v1alpha1.ReasonReversePathFiltered {
-		return nil
-	}
-	return tracked
+	filters       map[netip.Addr]telemetry.Filter
 }
 
 func parseAgent(node *v1alpha1.RealServerNode) agentInfo {
@@ -119,9 +111,7 @@ func parseAgent(node *v1alpha1.RealServerNode) agentInfo {
 		portRanges:    slices.Contains(status.Capabilities, v1alpha1.CapabilityPortRanges),
 		deliveryProbe: slices.Contains(status.Capabilities, v1alpha1.CapabilityDeliveryProbe),
 		egress:        parseEgress(status.Egress),
-	}
-	if filter := filterCondition(node); filter != nil {
-		info.filter = filter.Message
+		filters:       conditions.FiltersOf(node),
 	}
 	info.host.networks = append(info.host.networks, parseHostAddresses(status.UnnumberedNetworks).networks...)
 	for _, text := range status.VirtualServers {

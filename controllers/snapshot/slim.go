@@ -134,9 +134,7 @@ func slimRealServerNode(node *v1alpha1.RealServerNode) *v1alpha1.RealServerNode 
 	slim.Status.HandOnProblem = node.Status.HandOnProblem
 	slim.Status.Egress = node.Status.Egress
 	slim.Status.Capabilities = node.Status.Capabilities
-	if filter := filterCondition(node); filter != nil {
-		slim.Status.Conditions = []metav1.Condition{*filter}
-	}
+	slim.Status.ReversePathFilters = node.Status.ReversePathFilters
 	for _, pod := range node.Status.Pods {
 		slim.Status.Pods = append(slim.Status.Pods, v1alpha1.PreparedPod{
 			UID: pod.UID, PodAddresses: pod.PodAddresses, Addresses: pod.Addresses, Reason: pod.Reason,

@@ -9,19 +9,20 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
-// filteredNodes returns the IPv6 services with a pod on a node whose agent reports a reverse path filter. The node
-// stays in the plan, because the filter may pass some clients.
+// filteredNodes returns the IPv6 services with a pod on a node whose agent reports a reverse path filter for the VIP.
+// The node stays in the plan, because the filter may pass some clients.
 func filteredNodes(nodes map[string]plan.Node, desired *plan.Desired) map[netstate.ServiceKey]telemetry.Filter {
 	if !desired.Key.Addr.Is6() {
 		return nil
 	}
 	byAddress := map[netip.Addr]telemetry.Filter{}
-	for name, node := range nodes {
-		if node.Filter == "" {
+	for _, node := range nodes {
+		filter, affected := node.Filters[desired.Key.Addr]
+		if !affected {
 			continue
 		}
 		for _, addr := range node.Addresses {
-			byAddress[addr] = telemetry.Filter{Message: "node " + name + ": " + node.Filter}
+			byAddress[addr] = filter
 		}
 	}
 	if len(byAddress) == 0 {

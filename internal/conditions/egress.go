@@ -51,8 +51,8 @@ func egressProblems(in Outcome) (problems []*admission.Denial, hasPods bool) {
 			}
 		}
 		problems = append(problems, report.Problems...)
-		if filter := FilterFailure(in.Addresses[addr].FilteredEgress); filter.isSet() && len(report.Probes) > 0 {
-			problems = append(problems, &admission.Denial{Reason: filter.Reason, Message: filter.Message})
+		if filter := in.Addresses[addr].FilteredEgress; filter.DropsAll() && len(report.Probes) > 0 {
+			problems = append(problems, &admission.Denial{Reason: v1alpha1.ReasonReversePathFiltered, Message: filter.Message})
 		}
 	}
 	return problems, hasPods

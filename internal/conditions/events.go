@@ -96,7 +96,12 @@ func conditionEvent(condition metav1.Condition) Event {
 
 // warns reports whether a condition describes a problem although it is True.
 func warns(condition metav1.Condition) bool {
-	return condition.Reason == v1alpha1.ReasonChecksOverruled || condition.Reason == v1alpha1.ReasonLocalClientsFiltered
+	switch condition.Reason {
+	case v1alpha1.ReasonChecksOverruled, v1alpha1.ReasonLocalClientsFiltered, v1alpha1.ReasonPossiblyFiltered:
+		return true
+	default:
+		return false
+	}
 }
 
 func quorumRegained(ready metav1.Condition) Event {

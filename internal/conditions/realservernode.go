@@ -17,6 +17,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/flowcache"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // RealServerNodeManager is the field manager that an agent uses for its RealServerNode's status and
@@ -59,6 +60,8 @@ type NodeOutcome struct {
 	ForwardingProblem string
 	// Egress is sorted by VirtualServer.
 	Egress []v1alpha1.NodeEgress
+	// Filters has the reverse path filter of each VIP that one affects.
+	Filters map[netip.Addr]telemetry.Filter
 	// Capabilities are those that the agent has enabled.
 	Capabilities []v1alpha1.Capability
 	Tracking     Tracking
@@ -73,8 +76,6 @@ type Tracking struct {
 	Unanswered uint64
 	// Entries and Limit are the current and maximum size of the table; 0 if unknown.
 	Entries, Limit int
-	// Filter describes a reverse path filter that drops IPv6 packets for the node's pods, or is empty.
-	Filter string
 }
 
 // full reports whether the table is at least 80% full.
@@ -113,6 +114,7 @@ func RealServerNode(in NodeOutcome) v1alpha1.RealServerNodeStatus {
 	status.HandedOnPods = in.ForwardedPods[:min(len(in.ForwardedPods), maxForwardedPods)]
 	status.HandOnProblem, status.Capabilities = in.ForwardingProblem, in.Capabilities
 	status.Egress = limitEgress(in.Egress)
+	status.ReversePathFilters = nodeFilters(in.Filters)
 	if in.Namespaces > 0 {
 		status.Counts.NetworkNamespaces = new(int32(min(in.Namespaces, math.MaxInt32)))
 	}
@@ -141,7 +143,7 @@ func RealServerNode(in NodeOutcome) v1alpha1.RealServerNodeStatus {
 	set := &conditionSet{previous: in.RealServerNode.Status.Conditions, generation: in.RealServerNode.Generation, now: in.Now}
 	set.prepared(in, reason, lacking, len(reports), status.Counts)
 	if len(in.ForwardedVirtualServers) > 0 {
-		set.tracked(in.Tracking)
+		set.tracked(in.Tracking, status.ReversePathFilters)
 	}
 	set.flowCache(in.FlowCache)
 	status.Conditions = set.conditions
@@ -158,8 +160,8 @@ func (s *conditionSet) flowCache(cache flowcache.Status) {
 	}
 }
 
-// tracked sets the ConnectionsTracked condition.
-func (s *conditionSet) tracked(how Tracking) {
+// tracked sets the ConnectionsTracked condition. A filter is last, because Services depend on the other reasons.
+func (s *conditionSet) tracked(how Tracking, filters []v1alpha1.ReversePathFilter) {
 	const kind = v1alpha1.ConditionConnectionsTracked
 	switch {
 	case how.full() && how.Unanswered > 0:
@@ -168,11 +170,11 @@ func (s *conditionSet) tracked(how Tracking) {
 	case how.full():
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonTrackingTableFull, fmt.Sprintf(
 			"the conntrack table (%d entries) is at least 80%% full; raise net.netfilter.nf_conntrack_max", how.Limit))
-	case how.Filter != "":
-		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonReversePathFiltered, how.Filter)
 	case how.Unanswered > 0:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonAnswersLost,
 			"replies from the node's pods are not leaving the node with the VIP as source; check whether the network plugin routes them another way, or a NetworkPolicy or firewall drops them")
+	case len(filters) > 0 && filters[0].Reason == v1alpha1.ReasonReversePathFiltered:
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonReversePathFiltered, filters[0].Message)
 	default:
 		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonConnectionsTracked, "no problem detected with replies from the node's pods")
 	}

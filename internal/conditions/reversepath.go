@@ -1,6 +1,10 @@
 package conditions
 
 import (
+	"maps"
+	"net/netip"
+	"slices"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -14,13 +18,59 @@ func FilterFailure(filter telemetry.Filter) Failure {
 		return Failure{}
 	case filter.OnlyLocalClients:
 		return Failure{v1alpha1.ReasonLocalClientsFiltered, filter.Message}
+	case filter.Uncertain:
+		return Failure{v1alpha1.ReasonPossiblyFiltered, filter.Message}
 	default:
 		return Failure{v1alpha1.ReasonReversePathFiltered, filter.Message}
 	}
 }
 
+// The API's limits for a RealServerNode's reversePathFilters.
+const (
+	maxFilters       = 8
+	maxFilteredVIPs  = 1024
+	maxFilterMessage = 1024
+)
+
+// nodeFilters groups VIPs by their filter, the worst first.
+func nodeFilters(byVIP map[netip.Addr]telemetry.Filter) (list []v1alpha1.ReversePathFilter) {
+	groups := map[telemetry.Filter][]netip.Addr{}
+	for vip, filter := range byVIP {
+		groups[filter] = append(groups[filter], vip)
+	}
+	filters := slices.SortedFunc(maps.Keys(groups), telemetry.Filter.Compare)
+	for _, filter := range filters[:min(len(filters), maxFilters)] {
+		list = append(list, v1alpha1.ReversePathFilter{
+			Message:   shorten(filter.Message, maxFilterMessage),
+			Addresses: texts(sortedSet(groups[filter]), maxFilteredVIPs),
+			Reason:    FilterFailure(filter).Reason,
+		})
+	}
+	return list
+}
+
+// FiltersOf returns the reverse path filters that an agent reports, by VIP. Their messages name the node.
+func FiltersOf(node *v1alpha1.RealServerNode) map[netip.Addr]telemetry.Filter {
+	if len(node.Status.ReversePathFilters) == 0 {
+		return nil
+	}
+	byVIP := map[netip.Addr]telemetry.Filter{}
+	for _, reported := range node.Status.ReversePathFilters {
+		filter := telemetry.Filter{
+			Message:   "node " + node.Name + ": " + reported.Message,
+			Uncertain: reported.Reason != v1alpha1.ReasonReversePathFiltered,
+		}
+		for _, text := range reported.Addresses {
+			if vip, err := netip.ParseAddr(text); err == nil {
+				byVIP[vip] = filter
+			}
+		}
+	}
+	return byVIP
+}
+
 // withFilters applies the worst reverse path filter among the VirtualServer's services to a readiness that is True.
-// A director's own clients do not make it False, because many sites have none.
+// A filter that drops only some clients does not make it False, because a site may have none of those.
 func (in Outcome) withFilters(ready readiness) readiness {
 	var worst telemetry.Filter
 	for _, service := range servicesOf(in) {
@@ -34,7 +84,7 @@ func (in Outcome) withFilters(ready readiness) readiness {
 	switch failure := FilterFailure(worst); {
 	case !failure.isSet() || ready.status != metav1.ConditionTrue:
 		return ready
-	case !worst.OnlyLocalClients:
+	case worst.DropsAll():
 		return notReady(failure.Reason, failure.Message)
 	case ready.reason == v1alpha1.ReasonReady:
 		return readiness{metav1.ConditionTrue, failure.Reason, failure.Message}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // Pod holds the fields of a pod that plans depend on.
@@ -49,8 +50,8 @@ type Node struct {
 	Pods map[types.UID]struct{}
 	// Problem is why the node cannot forward at all, or empty.
 	Problem string
-	// Filter describes a reverse path filter that drops IPv6 packets for the node's pods. It affects only statuses.
-	Filter string
+	// Filters has the reverse path filter of each VIP that one affects on the node. Only statuses depend on it.
+	Filters map[netip.Addr]telemetry.Filter
 	// ServiceDNAT means that its agent has enabled v1alpha1.CapabilityServiceDNAT.
 	ServiceDNAT bool
 	// PortRanges means that its agent has v1alpha1.CapabilityPortRanges.

@@ -57,7 +57,7 @@ func TestFirewalld(t *testing.T) {
 		s.worksAsStandby(t)
 		s.setFilter(t, "strict")
 		wantMentions(t, s.director.AwaitCondition(t, v1alpha1.ConditionInterfacesReady, v1alpha1.ReasonReversePathFiltered), "IPv6_rpfilter=no")
-		awaitLVS(t, "why "+webVIP6, 1, v1alpha1.ReasonReversePathFiltered, "is a standby")
+		awaitLVS(t, "why "+rigtest.HTTP(webVIP6), 0, v1alpha1.ReasonReversePathFiltered, "is a standby")
 		s.wantBroken(t, "pod to hosts, IPv6", "process to hosts, IPv6")
 	})
 }
@@ -180,7 +180,8 @@ func (s firewallSite) reportsStrictFilter(t *testing.T) {
 	s.wantBroken(t, "client to pods, IPv6", "pod to hosts, IPv6", "process to hosts, IPv6", "egress, IPv6")
 	s.awaitReasons(t, v1alpha1.ReasonReversePathFiltered, v1alpha1.ReasonReversePathFiltered, v1alpha1.ReasonLocalClientsFiltered)
 	awaitLVS(t, "why "+webVIP6, 1, v1alpha1.ReasonReversePathFiltered, "IPv6_rpfilter=no")
-	awaitLVS(t, "why "+mhVIP6, 1, v1alpha1.ReasonLocalClientsFiltered, "IPv6_rpfilter=no")
+	awaitLVS(t, "why "+mhVIP6+" --from "+natFamilies[1].lan+hostPart(s.director), 1, v1alpha1.ReasonLocalClientsFiltered, "IPv6_rpfilter=no")
+	awaitLVS(t, "why "+mhVIP6, 0, v1alpha1.ReasonLocalClientsFiltered, "IPv6_rpfilter=no")
 	awaitLVS(t, "why "+rigtest.HTTP(webVIP), 0)
 	// This is longer than a director with a closed firewall takes to hand over.
 	stop := rigtest.Traffic(t, network.Client, load.Options{Address: rigtest.HTTP(webVIP), Rate: 2})

@@ -49,7 +49,7 @@ func TestReversePathFilterOnWorkers(t *testing.T) {
 	if connects(t, podOf(node), farIPs[1], 1) {
 		t.Error("egress works although it is reported as filtered")
 	}
-	s.wantFiltered(t, node, network.Far, 2, func(metav1.Condition) string {
+	s.wantFiltered(t, node, network.Far, 2, v1alpha1.ReasonPossiblyFiltered, func(metav1.Condition) string {
 		return "nft 'flush chain inet host test; add rule inet host test meta nfproto ipv6 fib saddr . mark oif missing drop'"
 	})
 	s.awaitEgress(t, v1alpha1.ReasonReady)
@@ -65,7 +65,7 @@ func TestReversePathFilterOnWorkers(t *testing.T) {
 	addInternalIP := `[{"op":"add","path":"/status/addresses/-","value":{"type":"InternalIP","address":"fd00:12::33"}}]`
 	object := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node.Name}}
 	rigtest.Must(t, s.API.Status().Patch(t.Context(), object, client.RawPatch(types.JSONPatchType, []byte(addInternalIP))))
-	s.wantFiltered(t, node, network.Client, 3, func(ready metav1.Condition) string { return commandIn(t, ready) })
+	s.wantFiltered(t, node, network.Client, 3, v1alpha1.ReasonReversePathFiltered, func(ready metav1.Condition) string { return commandIn(t, ready) })
 }
 
 func (p pool) addFilteringWorker(t *testing.T, host network.Host, setup string) *rigtest.Node {
@@ -78,12 +78,21 @@ func (p pool) addFilteringWorker(t *testing.T, host network.Host, setup string) 
 }
 
 // wantFiltered wants "mail" to report a real fault on a node, until the command of remedy has repaired it.
-func (p pool) wantFiltered(t *testing.T, node *rigtest.Node, from string, servers int, remedy func(metav1.Condition) string) {
+func (p pool) wantFiltered(
+	t *testing.T, node *rigtest.Node, from string, servers int, reason string, remedy func(metav1.Condition) string,
+) {
 	t.Helper()
 	p.Directors[0].AwaitRealServers(t, webVIP6, servers)
-	ready := p.AwaitCondition(t, "mail", v1alpha1.ConditionReady, v1alpha1.ReasonReversePathFiltered)
+	ready := p.AwaitCondition(t, "mail", v1alpha1.ConditionReady, reason)
 	wantMentions(t, ready, node.Name, "table inet host")
-	wantLVS(t, "why "+rigtest.HTTP(webVIP6), 1, v1alpha1.ReasonReversePathFiltered, node.Name)
+	status := 1
+	if reason == v1alpha1.ReasonPossiblyFiltered {
+		status = 0
+		if !connects(t, network.Client, webVIP6, servers) {
+			t.Error("a client on the VIP's network cannot connect")
+		}
+	}
+	wantLVS(t, "why "+rigtest.HTTP(webVIP6), status, reason, node.Name)
 	if works4, works6 := connects(t, from, webVIP, servers), connects(t, from, webVIP6, servers); !works4 || works6 {
 		t.Errorf("IPv4 works: %t, IPv6 works: %t; want only IPv4", works4, works6)
 	}

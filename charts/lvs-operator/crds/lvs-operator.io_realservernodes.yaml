@@ -328,6 +328,38 @@ spec:
                 x-kubernetes-list-map-keys:
                 - uid
                 x-kubernetes-list-type: map
+              reversePathFilters:
+                description: reversePathFilters are the rules in the node's firewall
+                  that drop IPv6 connections to its pods.
+                items:
+                  description: ReversePathFilter is a rule in a node's firewall that
+                    drops IPv6 connections to the node's pods.
+                  properties:
+                    addresses:
+                      description: addresses are the affected VIPs, sorted.
+                      items:
+                        maxLength: 45
+                        type: string
+                      maxItems: 1024
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    message:
+                      description: message names the filter, the interface and the
+                        remedy.
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                    reason:
+                      description: reason is ReversePathFiltered, or PossiblyFiltered
+                        if some or all clients may pass.
+                      maxLength: 64
+                      type: string
+                  required:
+                  - message
+                  type: object
+                maxItems: 8
+                type: array
+                x-kubernetes-list-type: atomic
               unnumberedNetworks:
                 description: |-
                   unnumberedNetworks are up to 64 networks to which the node has a link route, on an interface

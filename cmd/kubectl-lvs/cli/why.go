@@ -42,7 +42,7 @@ Exit status: 0 the VIP answers; 1 some or all connections fail; 2 unknown.`,
 			return map[diagnose.Status]error{diagnose.Failed: exitNegative, diagnose.Unknown: exitUnknown}[report.Status]
 		}),
 	}
-	cmd.Flags().StringVar(&from, "from", "", "Address of a client, to compare with sourceRanges")
+	cmd.Flags().StringVar(&from, "from", "", "Address of a client, to compare with sourceRanges and reverse path filters")
 	s.addOutputFlag(cmd)
 	return cmd
 }

@@ -68,6 +68,7 @@ func Run(ctx context.Context, c Cluster, state *cluster.State, q Query) (Report,
 		if len(e.inService(telemetry.RealServer)) == 0 {
 			e.objects.enable = enableCommand(ctx, c, e.vs, e.port.Servers)
 		}
+		e.objects.clientNode = filteredClientNode(ctx, c, e)
 		path := e.follow()
 		report.Status = worse(report.Status, path.Status)
 		report.Paths = append(report.Paths, path)
@@ -151,7 +152,11 @@ func (e *evidence) follow() Path {
 		if step.name == "routed" && !e.usesBGP || step.name == "balancing" && e.objects.balancing.Status == "" {
 			continue
 		}
-		path.add(step.name, step.evaluate())
+		f := step.evaluate()
+		if f.status == Failed && slices.Contains([]string{"firewall", "last hop", "return path"}, step.name) {
+			f = f.with(possibleFilters(e)...)
+		}
+		path.add(step.name, f)
 		if path.Status == Failed {
 			return path
 		}

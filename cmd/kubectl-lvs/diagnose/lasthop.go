@@ -9,6 +9,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
@@ -25,6 +26,8 @@ type hop struct {
 	// pods are those that get new connections.
 	pods     []telemetry.Server
 	tracking metav1.Condition
+	// filter is the reverse path filter that the agent reports for the VIP.
+	filter telemetry.Filter
 	// fromDirector is the result of a connection to the VIP on this node.
 	fromDirector telemetry.ServerProbe
 	fromAgent    telemetry.Probe
@@ -41,6 +44,7 @@ func (e *evidence) hops() (hops []hop) {
 		if node := e.state.NodeOf(addr); node != nil {
 			h.name = node.Name
 			h.tracking = conditionOf(node.Status.Conditions, v1alpha1.ConditionConnectionsTracked)
+			h.filter = conditions.FiltersOf(node)[e.target.VIP]
 		}
 		agent := cluster.Reporter{Component: cluster.Agent, Node: h.name}
 		received, sent, before := podPackets(e.ports.Find(agent, e.target))

@@ -25,6 +25,8 @@ type objects struct {
 	addressReady, balancing metav1.Condition
 	// enable is the result of enableCommand, if no server is in service.
 	enable string
+	// clientNode is the result of filteredClientNode.
+	clientNode string
 }
 
 // readObjects reads only the objects that can change the diagnosis. If the user may not read them,

@@ -1,6 +1,14 @@
 package diagnose
 
 import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
@@ -10,55 +18,102 @@ import (
 // of the firewall, because such a filter fails only the probes that IPVS sends to one node.
 func filteredClients(e *evidence) (finding, bool) {
 	probe, probed := e.probes[directorOn(e.active)]
-	if filter := probe.ReversePath; filter != (telemetry.Filter{}) && !filter.OnlyLocalClients {
-		return filteredOn(e.active, filter), true
+	if probe.ReversePath.DropsAll() {
+		return filteredOn(e.active, probe.ReversePath), true
 	}
 	for _, h := range e.hops() {
-		if e.target.VIP.Is6() && h.tracking.Reason == v1alpha1.ReasonReversePathFiltered {
-			return failure(h.tracking.Reason, "%s: %s", h.name, h.tracking.Message).
-				fix(sectionReversePath, "Follow the message on "+h.name+", and check ConnectionsTracked",
+		if h.filter.DropsAll() {
+			return failure(v1alpha1.ReasonReversePathFiltered, "%s", h.filter.Message).
+				fix(sectionReversePath, "Follow the message on "+h.name+", and check status.reversePathFilters",
 					"kubectl describe realservernode %s", h.name), true
 		}
 	}
-	if probed {
+	ready := e.condition(v1alpha1.ConditionReady)
+	if probed || ready.Reason != v1alpha1.ReasonReversePathFiltered || !e.target.VIP.Is6() {
 		return finding{}, false
 	}
-	return filteredInStatus(e, v1alpha1.ReasonReversePathFiltered)
+	return failure(ready.Reason, "%s", ready.Message).
+		fix(sectionReversePath, "Follow the message, and check Ready", "%s", e.kubectl("describe")), true
 }
 
-// filteredElsewhere detects a filter that affects the directors' own clients, or the pods of a standby once it forwards.
+// filteredElsewhere reports the other filters. They are only notes, unless they are known to affect the client now.
 func filteredElsewhere(e *evidence) (finding, bool) {
-	var worst telemetry.Filter
-	var node string
+	notes := possibleFilters(e)
+	advertised := e.usesBGP && e.policy.Announce != v1alpha1.AnnounceL2
 	for i := range e.pool {
-		if filter := e.probes[directorOn(e.pool[i].Name)].ReversePath; filter.Precedes(worst) {
-			worst = filter
-			node = e.pool[i].Name
+		node := e.pool[i].Name
+		switch filter := e.probes[directorOn(node)].ReversePath; {
+		case filter.OnlyLocalClients && !filter.Uncertain && node == e.objects.clientNode:
+			return filteredOn(node, filter).with("clients on other hosts are not affected"), true
+		case filter.OnlyLocalClients:
+			notes = append(notes, noteOn(filter))
+		case filter.DropsAll() && advertised:
+			return filteredOn(node, filter).with(node + " is a standby, but BGP can send it traffic"), true
+		case filter.DropsAll():
+			notes = append(notes, node+" is a standby; after a takeover, "+noteOn(filter))
 		}
 	}
 	_, probed := e.probes[directorOn(e.active)]
-	switch {
-	case node == "" && probed:
-		return finding{}, false
-	case node == "":
-		return filteredInStatus(e, v1alpha1.ReasonLocalClientsFiltered)
-	case worst.OnlyLocalClients:
-		return filteredOn(node, worst).with("clients on other hosts are not affected"), true
-	default:
-		return filteredOn(node, worst).with(node + " is a standby, so this applies after a takeover, or if BGP sends it traffic"), true
+	ready := e.condition(v1alpha1.ConditionReady)
+	warns := ready.Reason == v1alpha1.ReasonLocalClientsFiltered || ready.Reason == v1alpha1.ReasonPossiblyFiltered
+	if len(notes) == 0 && !probed && warns && e.target.VIP.Is6() {
+		notes = append(notes, ready.Reason+": "+ready.Message)
 	}
+	return found(OK, "note: a filter can drop the traffic of some clients").with(notes...), len(notes) > 0
 }
 
-func filteredInStatus(e *evidence, reason string) (finding, bool) {
-	ready := e.condition(v1alpha1.ConditionReady)
-	if ready.Reason != reason || !e.target.VIP.Is6() {
-		return finding{}, false
+// possibleFilters describes the filters that may drop the connections of clients on other hosts.
+func possibleFilters(e *evidence) (notes []string) {
+	var filters []telemetry.Filter
+	for i := range e.pool {
+		filters = append(filters, e.probes[directorOn(e.pool[i].Name)].ReversePath)
 	}
-	return failure(reason, "%s", ready.Message).
-		fix(sectionReversePath, "Follow the message, and check Ready", "%s", e.kubectl("describe")), true
+	for _, h := range e.hops() {
+		filters = append(filters, h.filter)
+	}
+	for _, filter := range filters {
+		if filter.Uncertain && !filter.OnlyLocalClients {
+			notes = append(notes, noteOn(filter))
+		}
+	}
+	return notes
+}
+
+// noteOn includes the remedy, with which a filter's message ends.
+func noteOn(filter telemetry.Filter) string {
+	return conditions.FilterFailure(filter).Reason + ": " + filter.Message
 }
 
 func filteredOn(node string, filter telemetry.Filter) finding {
 	return failure(conditions.FilterFailure(filter).Reason, "%s", filter.Message).
 		fix(sectionReversePath, "Change the filter on "+node+", and on the other directors", "%s", filter.Command)
+}
+
+// filteredClientNode returns the client's node if that is a director that filters its own clients, or "".
+// It recognizes a pod only if the user may list pods in all namespaces.
+func filteredClientNode(ctx context.Context, api client.Reader, e *evidence) string {
+	if !e.client.IsValid() {
+		return ""
+	}
+	for i := range e.pool {
+		director := &e.pool[i]
+		if !e.probes[directorOn(director.Name)].ReversePath.OnlyLocalClients {
+			continue
+		}
+		isClient := func(prefix string) bool { return strings.HasPrefix(prefix, e.client.String()+"/") }
+		if slices.ContainsFunc(director.Status.Addresses, isClient) || hasPodAt(ctx, api, director.Name, e.client) {
+			return director.Name
+		}
+	}
+	return ""
+}
+
+func hasPodAt(ctx context.Context, api client.Reader, node string, addr netip.Addr) bool {
+	var pods corev1.PodList
+	if api.List(ctx, &pods, client.MatchingFields{"spec.nodeName": node}) != nil {
+		return false
+	}
+	return slices.ContainsFunc(pods.Items, func(pod corev1.Pod) bool {
+		return pod.Spec.NodeName == node && slices.Contains(pod.Status.PodIPs, corev1.PodIP{IP: addr.String()})
+	})
 }

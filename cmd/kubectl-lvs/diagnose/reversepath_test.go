@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
@@ -19,8 +20,6 @@ func TestReversePathFilter(t *testing.T) {
 			w.probes["a"].ReversePath = pods
 			w.probes["b"].Through = telemetry.Silent
 		}, "firewall", v1alpha1.ReasonReversePathFiltered},
-		"a standby's pods":   {func(w *world) { w.probes["b"].ReversePath = pods }, "reverse path", v1alpha1.ReasonReversePathFiltered},
-		"only local clients": {func(w *world) { w.probes["a"].ReversePath = clients }, "reverse path", v1alpha1.ReasonLocalClientsFiltered},
 		"a worse fault comes first": {func(w *world) {
 			w.probes["a"].ReversePath = clients
 			w.probes["a"].Servers[0].VIP = telemetry.RoutedBack
@@ -35,6 +34,22 @@ func TestReversePathFilter(t *testing.T) {
 		path := report.Paths[0]
 		if report.Status != Failed || path.Steps[len(path.Steps)-1].Name != tc.step || path.Problem.Cause != tc.cause {
 			t.Errorf("%s: got %+v, want %s in the step %q", name, path, tc.cause, tc.step)
+		}
+	}
+}
+
+func TestStandbysFilterFailsOnlyWithBGP(t *testing.T) {
+	for name, c := range map[string]struct {
+		usesBGP  bool
+		announce v1alpha1.AnnounceBy
+		want     Status
+	}{"no BGP": {false, "", OK}, "an L2 range": {true, v1alpha1.AnnounceL2, OK}, "BGP": {true, "", Failed}} {
+		w := newWorld()
+		e := &evidence{state: &w.state, vs: w.vs, pool: w.state.Directors, active: "a", usesBGP: c.usesBGP}
+		e.policy.Announce = c.announce
+		e.probes = map[cluster.Reporter]telemetry.Probe{directorOn("b"): {ReversePath: telemetry.Filter{Message: "drops"}}}
+		if f, reported := filteredElsewhere(e); !reported || f.status != c.want {
+			t.Errorf("%s: got %+v, want %s", name, f, c.want)
 		}
 	}
 }

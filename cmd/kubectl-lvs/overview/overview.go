@@ -109,8 +109,8 @@ func directorOf(state *cluster.State, object *v1alpha1.Director) Director {
 			d.Problem = cmp.Or(d.Problem, c.Reason+": "+c.Message)
 		}
 	}
-	if c := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionInterfacesReady); c != nil &&
-		(c.Reason == v1alpha1.ReasonReversePathFiltered || c.Reason == v1alpha1.ReasonLocalClientsFiltered) {
+	filtered := []string{v1alpha1.ReasonReversePathFiltered, v1alpha1.ReasonLocalClientsFiltered, v1alpha1.ReasonPossiblyFiltered}
+	if c := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionInterfacesReady); c != nil && slices.Contains(filtered, c.Reason) {
 		d.Problem = cmp.Or(d.Problem, c.Reason+": "+c.Message)
 	}
 	switch {

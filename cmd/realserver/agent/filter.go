@@ -1,27 +1,62 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"net/netip"
 
+	controller "github.com/lvs-operator/lvs-operator/controllers/realserver"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
-// Filter implements controller.Replies.
-func (r repairedReplies) Filter(ctx context.Context, link string) (string, error) {
-	if asymmetric, err := r.asymmetric6(link); err != nil || !asymmetric {
-		return "", err
+// Filters implements controller.Replies.
+func (r repairedReplies) Filters(ctx context.Context, arrivals []controller.Arrival) ([]telemetry.Filter, error) {
+	var packets []firewall.Packet
+	var indexes []int
+	asymmetric := map[string]bool{}
+	for i, a := range arrivals {
+		if _, known := asymmetric[a.Link]; !known {
+			var err error
+			if asymmetric[a.Link], err = r.asymmetric6(a.Link); err != nil {
+				return nil, err
+			}
+		}
+		if asymmetric[a.Link] {
+			packets = append(packets, packetOf(a))
+			indexes = append(indexes, i)
+		}
 	}
-	packet := firewall.Packet{
-		Interface: link, SourceRoute: firewall.RouteElsewhere, ToPod: true, VIP: netip.IPv6Unspecified(), Protocol: netstate.TCP, Tracked: true,
+	filters := make([]telemetry.Filter, len(arrivals))
+	if len(packets) == 0 {
+		return filters, nil
 	}
-	chains, err := firewall.Find(ctx, packet)
-	if err != nil || len(chains) == 0 || !chains[0].ReversePath {
-		return "", err
+	found, err := firewall.FindAll(ctx, packets)
+	if err != nil {
+		return nil, err
 	}
-	return fmt.Sprintf("%s drops the IPv6 packets that arrive on %s for the node's pods; %s", chains[0], link, chains[0].Advice(packet)), nil
+	for i, chains := range found {
+		if len(chains) > 0 {
+			filters[indexes[i]] = describeFilter(chains[0], packets[i])
+		}
+	}
+	return filters, nil
+}
+
+func packetOf(a controller.Arrival) firewall.Packet {
+	return firewall.Packet{
+		Interface: a.Link, SourceRoute: firewall.RouteElsewhere, Tracked: true, ToPod: !a.Egress, Reply: a.Egress,
+		VIP: a.Service.Key.Addr, Protocol: cmp.Or(a.Service.Protocol, netstate.TCP), Port: a.Service.Port,
+	}
+}
+
+func describeFilter(chain firewall.Chain, packet firewall.Packet) telemetry.Filter {
+	return telemetry.Filter{
+		Message: fmt.Sprintf("%s %s the IPv6 packets that arrive on %s for the node's pods; %s",
+			chain, chain.Verb(), packet.Interface, chain.Advice(packet)),
+		Uncertain: chain.Uncertain,
+	}
 }
 
 func (r repairedReplies) asymmetric6(link string) (bool, error) {

@@ -105,9 +105,10 @@ func (r *ReversePath) check(ctx context.Context) error {
 
 func (r *ReversePath) describe(f flow, chain firewall.Chain) telemetry.Filter {
 	return telemetry.Filter{
-		Message:          fmt.Sprintf("%s on node %s drops %s; %s", chain, r.env.Node, f.kind, chain.Advice(f.packet)),
+		Message:          fmt.Sprintf("%s on node %s %s %s; %s", chain, r.env.Node, chain.Verb(), f.kind, chain.Advice(f.packet)),
 		Command:          chain.Command(f.packet),
 		OnlyLocalClients: f.kind == localClients,
+		Uncertain:        chain.Uncertain,
 	}
 }
 

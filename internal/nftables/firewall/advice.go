@@ -16,6 +16,14 @@ func (c Chain) String() string {
 	return fmt.Sprintf("chain %s of table %s %s", c.Name, c.Family, c.Table)
 }
 
+// Verb says what the chain does with the packet.
+func (c Chain) Verb() string {
+	if c.Uncertain {
+		return "may drop"
+	}
+	return "drops"
+}
+
 // Advice returns instructions, with a command, for allowing all traffic to the packet's VIP. That
 // is safe, because the guard drops packets for ports without a service. For a reply, it allows
 // forwarding for the real server.

@@ -38,10 +38,12 @@ type Chain struct {
 	Legacy bool
 	// ReversePath means that the chain drops the packet because of its SourceRoute.
 	ReversePath bool
+	// Uncertain means that a rule before the reverse path filter may accept the packet, but cannot be evaluated.
+	Uncertain bool
 }
 
-// Find returns the chains that drop the packet before IPVS, in traversal order. Each of them must
-// be changed to allow it. If there are none but iptables-legacy has a filter table, Find returns
+// Find returns the chains that drop the packet before IPVS, in traversal order, with uncertain ones last.
+// Each of them must be changed to allow it. If there are none but iptables-legacy has a filter table, Find returns
 // that table's INPUT chain.
 //
 // It reads the network namespace of the calling thread, and needs CAP_NET_ADMIN. With an error, it
@@ -97,20 +99,27 @@ func find(ctx context.Context, rules ruleset, packet Packet) ([]Chain, error) {
 	slices.SortStableFunc(base, func(a, b *nftables.Chain) int {
 		return cmp.Or(cmp.Compare(*a.Hooknum, *b.Hooknum), cmp.Compare(*a.Priority, *b.Priority))
 	})
-	var found []Chain
+	var certain, uncertain []Chain
 	for _, chain := range base {
-		by, err := walk{rules: rules, table: chain.Table, packet: packet}.droppedBy(ctx, chain)
+		packet.beforeDNAT = *chain.Hooknum == *nftables.ChainHookPrerouting && *chain.Priority < *nftables.ChainPriorityNATDest
+		by, mayPass, err := walk{rules: rules, table: chain.Table, packet: packet}.droppedBy(ctx, chain)
 		if err != nil {
-			return found, fmt.Errorf("reading chain %s of table %s: %w", chain.Name, chain.Table.Name, err)
+			return certain, fmt.Errorf("reading chain %s of table %s: %w", chain.Name, chain.Table.Name, err)
 		}
-		if by != "" {
-			found = append(found, Chain{
-				Family: families[chain.Table.Family], Table: chain.Table.Name, Name: by, Manager: manager(chain.Table, all),
-				ReversePath: packet.SourceRoute != RouteBack,
-			})
+		if by == "" {
+			continue
+		}
+		found := Chain{
+			Family: families[chain.Table.Family], Table: chain.Table.Name, Name: by, Manager: manager(chain.Table, all),
+			ReversePath: packet.SourceRoute != RouteBack, Uncertain: mayPass,
+		}
+		if mayPass {
+			uncertain = append(uncertain, found)
+		} else {
+			certain = append(certain, found)
 		}
 	}
-	return found, nil
+	return append(certain, uncertain...), nil
 }
 
 var families = map[nftables.TableFamily]string{
@@ -171,24 +180,29 @@ type walk struct {
 	rules  ruleset
 	table  *nftables.Table
 	packet Packet
+	// optimistic assumes that rules which cannot be evaluated match, unless they drop the packet.
+	optimistic bool
 }
 
 // droppedBy returns the name of the chain that drops the packet, among a base chain and those that it calls, or "".
 // A reverse path filter is a decision that the same packet with RouteBack would not get.
-func (w walk) droppedBy(ctx context.Context, base *nftables.Chain) (string, error) {
+func (w walk) droppedBy(ctx context.Context, base *nftables.Chain) (name string, mayPass bool, err error) {
 	got, err := w.base(ctx, base)
 	if err != nil || got.outcome != dropped {
-		return "", err
+		return "", false, err
 	}
 	if w.packet.SourceRoute == RouteBack {
-		return got.chain, nil
+		return got.chain, false, nil
 	}
-	w.packet.SourceRoute = RouteBack
-	usual, err := w.base(ctx, base)
+	symmetric := w
+	symmetric.packet.SourceRoute = RouteBack
+	usual, err := symmetric.base(ctx, base)
 	if err != nil || usual == got {
-		return "", err
+		return "", false, err
 	}
-	return got.chain, nil
+	w.optimistic = true
+	best, err := w.base(ctx, base)
+	return got.chain, best.outcome != dropped, err
 }
 
 func (w walk) base(ctx context.Context, base *nftables.Chain) (decision, error) {
@@ -208,7 +222,7 @@ func (w walk) chain(ctx context.Context, name string, depth int) (decision, erro
 		return decision{}, err
 	}
 	for i, rule := range rules {
-		e := evaluation{packet: w.packet, elements: func(set string) ([]nftables.SetElement, error) {
+		e := evaluation{packet: w.packet, optimistic: w.optimistic, elements: func(set string) ([]nftables.SetElement, error) {
 			return w.rules.elements(w.table, set)
 		}}
 		verdict, err := e.rule(rule.Exprs)
@@ -220,11 +234,16 @@ func (w walk) chain(ctx context.Context, name string, depth int) (decision, erro
 		}
 		switch verdict.Kind {
 		case expr.VerdictDrop:
-			return decision{dropped, name, i + 1}, nil
+			if !e.assumed {
+				return decision{dropped, name, i + 1}, nil
+			}
 		case expr.VerdictReturn:
 			return decision{}, nil
 		case expr.VerdictJump, expr.VerdictGoto:
 			got, err := w.chain(ctx, verdict.Chain, depth+1)
+			if e.assumed && got.outcome == dropped {
+				continue
+			}
 			if err != nil || got.outcome != undecided || verdict.Kind == expr.VerdictGoto {
 				return got, err
 			}

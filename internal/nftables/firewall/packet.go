@@ -33,9 +33,20 @@ type Packet struct {
 	SourceRoute Route
 	// index is the index of Interface, or 0 if unknown.
 	index int
+	// beforeDNAT is set for a chain that still sees the VIP and Port in a packet with ToPod.
+	beforeDNAT bool
 }
 
 func (p Packet) forwarded() bool { return p.Reply || p.ToPod }
+
+// translated reports whether the destination is a pod's unknown address and port.
+func (p Packet) translated() bool { return p.ToPod && !p.beforeDNAT }
+
+// portKnown is false for the traffic of a whole VIP, such as the replies of egress.
+func (p Packet) portKnown() bool {
+	wholeVIP := p.Port == 0 && p.forwarded()
+	return !p.translated() && !wholeVIP
+}
 
 func (p Packet) family() byte { return byte(nft.FamilyOf(p.VIP).TableFamily) }
 
@@ -86,8 +97,11 @@ func (p Packet) payload(base expr.PayloadBase, offset, length uint32) []byte {
 	if p.Reply {
 		port.offset = 0
 	}
-	if p.forwarded() {
+	if p.Reply || p.translated() {
 		dest.value = nil
+	}
+	if !p.portKnown() {
+		port.value = nil
 	}
 	for _, f := range []field{
 		source, dest, port,

@@ -78,9 +78,11 @@ type evaluation struct {
 	registers
 	// elements returns the elements of a set in the rule's table.
 	elements func(set string) ([]nftables.SetElement, error)
+	// optimistic lets an unknown match succeed, and assumed records that one has.
+	optimistic, assumed bool
 }
 
-// rule returns the rule's verdict, or nil if it has none or is not certain to match.
+// rule returns the rule's verdict, or nil if it has none or does not match.
 func (e *evaluation) rule(exprs []expr.Any) (*expr.Verdict, error) {
 	for _, ex := range exprs {
 		result, err := matched, error(nil)
@@ -95,13 +97,18 @@ func (e *evaluation) rule(exprs []expr.Any) (*expr.Verdict, error) {
 			}
 			continue // LOG, MARK and similar targets do not end the rule.
 		case *expr.Lookup:
+			if isVerdictMap := ex.IsDestRegSet && ex.DestRegister == unix.NFT_REG_VERDICT; isVerdictMap && e.optimistic {
+				return &expr.Verdict{Kind: expr.VerdictAccept}, nil
+			}
 			result, err = e.lookup(ex)
 		default:
 			result = e.step(ex)
 		}
-		if err != nil || result != matched {
+		givesUp := result == unknown && !e.optimistic
+		if err != nil || result == noMatch || givesUp {
 			return nil, err
 		}
+		e.assumed = e.assumed || result == unknown
 	}
 	return nil, nil
 }
@@ -138,6 +145,7 @@ func (e *evaluation) step(ex expr.Any) matchResult {
 		return e.match(ex)
 	case *expr.Counter, *expr.Log, *expr.Notrack, *expr.Objref:
 	default:
+		e.registers = registers{} // The expression may load any of them.
 		return unknown
 	}
 	return matched
@@ -259,7 +267,7 @@ func (e *evaluation) ports(source, dest [2]uint16, inverted byte) matchResult {
 	if e.packet.Reply {
 		source, dest = dest, source
 	}
-	if inverted != 0 || source != [2]uint16{0, 0xffff} {
+	if inverted != 0 || source != [2]uint16{0, 0xffff} || !e.packet.portKnown() {
 		return unknown
 	}
 	return resultOf(e.packet.Port >= dest[0] && e.packet.Port <= dest[1])
