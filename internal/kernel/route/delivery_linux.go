@@ -142,6 +142,9 @@ func (d *Delivery) addRoutes(ctx context.Context, have map[netip.Addr]netlink.Ro
 		return nil, err
 	}
 	via := exits{uplink: uplink.Attrs().Index, ownPods: own, find: d.links.CachingFinder()}
+	if via.tentative, err = d.tentativeAddresses(ctx); err != nil {
+		return nil, err
+	}
 	for _, to := range slices.SortedFunc(maps.Keys(d.nodes), netip.Addr.Compare) {
 		node := d.nodes[to]
 		err := d.addRoute(to, node, via, have[to])
@@ -160,6 +163,22 @@ func (d *Delivery) addRoutes(ctx context.Context, have map[netip.Addr]netlink.Ro
 type exits struct {
 	uplink, ownPods int
 	find            netdev.Finder
+	// tentative addresses also lead to ownPods.
+	tentative []netip.Addr
+}
+
+// tentativeAddresses returns the node's IPv6 addresses that are in duplicate address detection, as after a loss
+// of carrier. They have no local route yet, and no Repair follows when they get it.
+func (d *Delivery) tentativeAddresses(ctx context.Context) (tentative []netip.Addr, _ error) {
+	addresses, err := netns.Dump(ctx, "listing addresses", func() ([]netlink.Addr, error) {
+		return d.ns.Dumps.AddrList(nil, netlink.FAMILY_V6)
+	})
+	for _, a := range addresses {
+		if a.Flags&(unix.IFA_F_TENTATIVE|unix.IFA_F_DADFAILED) == unix.IFA_F_TENTATIVE {
+			tentative = append(tentative, netdev.FromIP(a.IP))
+		}
+	}
+	return tentative, err
 }
 
 // addRoute routes a delivery address to its node, unless the existing route does.
@@ -174,7 +193,7 @@ func (d *Delivery) addRoute(to, node netip.Addr, via exits, existing netlink.Rou
 	switch {
 	case err != nil:
 		return err
-	case reach.Local:
+	case reach.Local || slices.Contains(via.tentative, node):
 		desired.Gw, desired.LinkIndex = ownPodsGateway[node.Is4()].AsSlice(), via.ownPods
 	case !reach.Gateway.IsValid() && slices.Contains(d.secondary, reach.Link):
 		other, err := via.find(reach.Link)
