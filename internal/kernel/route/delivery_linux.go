@@ -170,6 +170,9 @@ type exits struct {
 // tentativeAddresses returns the node's IPv6 addresses that are in duplicate address detection, as after a loss
 // of carrier. They have no local route yet, and no Repair follows when they get it.
 func (d *Delivery) tentativeAddresses(ctx context.Context) (tentative []netip.Addr, _ error) {
+	if !slices.ContainsFunc(slices.Collect(maps.Values(d.nodes)), netip.Addr.Is6) {
+		return nil, nil
+	}
 	addresses, err := netns.Dump(ctx, "listing addresses", func() ([]netlink.Addr, error) {
 		return d.ns.Dumps.AddrList(nil, netlink.FAMILY_V6)
 	})
