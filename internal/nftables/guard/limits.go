@@ -38,10 +38,11 @@ func enforceLimits(f nft.Family) nft.Rule {
 	return f.Rule("connection limits", nft.Not(nft.IsFromDirector()), f.Service().VerdictMap(limitedKind.name+f.Version))
 }
 
-// limitDelegated applies the limits to the packets that a set leaves to the cluster's proxy.
-func limitDelegated(f nft.Family, set string, clients nft.Expr) nft.Rule {
+// limitDelegated applies the limits of the services that the cluster's proxy handles for all clients. The set internal
+// has no such rule: its clients create no IPVS entry, and the same pod on another node would not be counted.
+func limitDelegated(f nft.Family) nft.Rule {
 	limit := f.Service().VerdictMap(limitedKind.name + f.Version)
-	return f.Rule("connection limits, "+set, clients, f.Service().In(set+f.Version), limit)
+	return f.Rule("connection limits, proxied", f.Service().In("proxied"+f.Version), limit)
 }
 
 func limitChain(k netstate.GuardKey) nft.ChainSpec {

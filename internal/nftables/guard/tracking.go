@@ -62,7 +62,7 @@ func preroutingRules(localClients bool) []nft.Rule {
 //
 //   - Accept later fragments, which have no port.
 //   - Drop clients outside a service's source ranges.
-//   - Drop new connections above a limit.
+//   - Drop new connections above a limit, except those of local clients that only the proxy handles.
 //   - Accept packets for the cluster's service proxy unchanged.
 //   - Untrack and accept packets for the other services.
 //   - Tag the replies to connections from the VIP.
@@ -74,9 +74,8 @@ func toVIPRules(f nft.Family, s Settings) []nft.Rule {
 	rules := []nft.Rule{
 		f.Rule("later fragments", f.IsLaterFragment(), nft.Accept()),
 		enforceSourceRanges(f),
-		limitDelegated(f, "proxied", nil),
+		limitDelegated(f),
 		acceptProxied(f),
-		limitDelegated(f, "internal", nft.Not(on.match())),
 		acceptInternal(f, "not by an uplink", nft.Not(on.match())),
 		nft.NewRule("sent by a director", senderIsDirector(), nft.SetTag(nft.TagDirector)),
 		enforceLimits(f),
