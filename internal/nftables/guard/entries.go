@@ -93,7 +93,11 @@ func (g Guard) write(ctx context.Context, desired map[netstate.GuardKey]bool) er
 	if err != nil {
 		return err
 	}
-	replaced, err := limited.queue(conn, desired)
+	sets, err := g.readFlowSets(limited, desired)
+	if err != nil {
+		return err
+	}
+	replaced, err := limited.queue(conn, desired, sets)
 	if err != nil {
 		return err
 	}
@@ -101,7 +105,7 @@ func (g Guard) write(ctx context.Context, desired map[netstate.GuardKey]bool) er
 		return err
 	}
 	before.deleteUnused(conn, after)
-	deleteUnusedLimits(conn, replaced)
+	deleteUnusedLimits(conn, replaced, sets)
 	return nil
 }
 

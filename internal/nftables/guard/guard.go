@@ -148,7 +148,7 @@ func queueRestrictions(conn *nftables.Conn, entries []netstate.GuardKey, replace
 	for _, k := range entries {
 		desired[k] = true
 	}
-	if _, err := (limits{}).queue(conn, desired); err != nil {
+	if _, err := (limits{}).queue(conn, desired, nil); err != nil {
 		return err
 	}
 	var none restrictions

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"math/bits"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/google/nftables"
 	mdnetlink "github.com/mdlayher/netlink"
@@ -25,10 +23,6 @@ const (
 	// limitPrefix has the rate, the protocol and the port. The VIP follows it.
 	limitPrefix = "limit-%d-%d-%d-"
 	overLimit   = "over the limit"
-	// flowTimeout is the default UDP timeout of IPVS.
-	flowTimeout = 5 * time.Minute
-	// minKnownFlows is the size of the smallest set.
-	minKnownFlows = 1 << 20
 	// An SCTP packet starts an association if its first chunk is an INIT (RFC 9260, section 3.2).
 	chunkTypeOffset, chunkINIT = 12, 1
 )
@@ -62,35 +56,22 @@ func limitIn(reply []mdnetlink.Message) netstate.Limit {
 	return parseLimit(elementField(reply, unix.NFTA_SET_ELEM_DATA, unix.NFTA_DATA_VERDICT))
 }
 
-// knownFlows returns a set with room for twice the flows that the rate admits within flowTimeout. Every packet of
-// a further flow counts as a new connection. Older kernels cannot resize a set, so its name has the size instead of
-// the rate, and a similar rate keeps the flows.
-func knownFlows(k netstate.GuardKey) *nftables.Set {
-	needed := 2 * k.Limit.PerSecond * uint32(flowTimeout.Seconds())
-	size := uint32(1) << bits.Len32(max(needed, minKnownFlows)-1)
-	k.Limit.PerSecond = 0
-	name := limitChain(k).Name + "-flows"
-	if size > minKnownFlows {
-		name += fmt.Sprintf("-%dm", size/minKnownFlows)
-	}
-	set := connectionSet(nft.FamilyOf(k.VIP), name)
-	set.Timeout = flowTimeout
-	set.Size = size
-	return set
-}
-
-func describeLimit(k netstate.GuardKey) nft.Table {
+// describeLimit returns the chain of a limit. It adds new flows to knownFlows, and also finds flows in the earlier sets.
+func describeLimit(k netstate.GuardKey, earlier []string) nft.Table {
 	f := nft.FamilyOf(k.VIP)
 	flows := knownFlows(k)
 	flow := nft.Key(f.Saddr(), nft.SPort, f.Daddr(), nft.DPort)
 	t := nft.Table{Sets: []nft.Set{{Set: flows}}}
-	t.AddChain(inetTable(), limitChain(k),
-		nft.NewRule("open TCP connections", nft.IsTCPWithoutSYN(), nft.Return()),
-		f.Rule("known UDP flows", nft.IsUDP(), flow.In(flows.Name), flow.UpdateIn(flows.Name, nft.DefaultTimeout), nft.Return()),
+	chain := limitChain(k).In(inetTable(), nft.NewRule("open TCP connections", nft.IsTCPWithoutSYN(), nft.Return()))
+	for _, set := range withKnownFlows(k, earlier) {
+		chain.Add(f.Rule("known UDP flows", nft.IsUDP(), flow.In(set), flow.UpdateIn(set, nft.DefaultTimeout), nft.Return()))
+	}
+	chain.Add(
 		nft.NewRule("SCTP without INIT",
 			nft.L4Proto.Is(unix.IPPROTO_SCTP), nft.TransportHeader.Byte(chunkTypeOffset).IsNot(chunkINIT), nft.Return()),
 		nft.NewRule(overLimit, nft.OverRate(k.Limit.PerSecond), nft.Drop()),
 		f.Rule("new UDP flows", nft.IsUDP(), flow.AddTo(flows.Name, nft.DefaultTimeout)))
+	t.Chains = append(t.Chains, chain)
 	return t
 }
 
@@ -123,7 +104,8 @@ func (g Guard) readLimits(ctx context.Context, entries iter.Seq[netstate.GuardKe
 
 // queue adds (true) and deletes (false) the entries that have a Limit, and returns the entries that this replaces.
 // It also rewrites existing chains, because another program may have flushed them.
-func (l limits) queue(conn *nftables.Conn, changes map[netstate.GuardKey]bool) (replaced []netstate.GuardKey, err error) {
+func (l limits) queue(conn *nftables.Conn, changes map[netstate.GuardKey]bool, sets flowSets) (replaced []netstate.GuardKey, err error) {
+	inherited := l.inheritedSets(changes, sets)
 	for k, desired := range changes {
 		if old, exists := l[serviceOf(k)]; exists && k.Limits() && desired != (old == k.Limit) {
 			delete(l, serviceOf(k))
@@ -140,7 +122,7 @@ func (l limits) queue(conn *nftables.Conn, changes map[netstate.GuardKey]bool) (
 		chain := limitChain(k)
 		if !written[chain.Name] {
 			written[chain.Name] = true
-			err = errors.Join(err, describeLimit(k).Queue(conn))
+			err = errors.Join(err, describeLimit(k, inherited[chain.Name]).Queue(conn))
 		}
 		if _, exists := l[serviceOf(k)]; !exists {
 			element := elementOf(k)
@@ -152,18 +134,18 @@ func (l limits) queue(conn *nftables.Conn, changes map[netstate.GuardKey]bool) (
 }
 
 // deleteUnusedLimits ignores errors, because the kernel refuses to delete a chain or a set that is still in use.
-func deleteUnusedLimits(conn *nftables.Conn, replaced []netstate.GuardKey) {
+func deleteUnusedLimits(conn *nftables.Conn, replaced []netstate.GuardKey, sets flowSets) {
 	unused := map[netstate.GuardKey]bool{}
 	for _, k := range replaced {
 		unused[netstate.GuardKey{VIP: k.VIP, Limit: k.Limit}] = true
 	}
 	for k := range unused {
 		conn.DelChain(limitChain(k).In(inetTable()).Chain)
-		if conn.Flush() == nil {
-			conn.DelSet(knownFlows(k))
-			_ = conn.Flush()
-			k.Limit.PerSecond = 0 // Version 0.5.0 used the smallest set for every rate.
-			conn.DelSet(knownFlows(k))
+		if conn.Flush() != nil {
+			continue
+		}
+		for _, name := range withKnownFlows(k, sets[limitChain(k).Name]) {
+			conn.DelSet(&nftables.Set{Table: inetTable(), Name: name})
 			_ = conn.Flush()
 		}
 	}
@@ -192,7 +174,9 @@ func (g Guard) intactLimits(entries []netstate.GuardKey) ([]netstate.GuardKey, e
 		return nil, err
 	}
 	defer done()
-	return slices.DeleteFunc(entries, func(k netstate.GuardKey) bool { return !describeLimit(k).HasRules(conn) }), nil
+	return slices.DeleteFunc(entries, func(k netstate.GuardKey) bool {
+		return !describeLimit(k, flowSetsOf(conn, k)).HasRules(conn)
+	}), nil
 }
 
 // Dropped returns the attempts that the Limit of each entry has dropped since its last change.

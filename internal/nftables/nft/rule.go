@@ -59,3 +59,19 @@ func CountedPackets(conn *nftables.Conn, chain *nftables.Chain, prefix string) (
 	}
 	return packets, err
 }
+
+// LookedUpSets returns the names of the sets that the chain's rules look up, or none if it cannot read them.
+func LookedUpSets(conn *nftables.Conn, chain *nftables.Chain) (names []string) {
+	if !HasChain(conn, chain) {
+		return nil
+	}
+	rules, _ := conn.GetRules(chain.Table, chain)
+	for _, r := range rules {
+		for _, e := range r.Exprs {
+			if lookup, ok := e.(*expr.Lookup); ok {
+				names = append(names, lookup.SetName)
+			}
+		}
+	}
+	return names
+}
