@@ -177,3 +177,8 @@ func (o observer) observe(ctx context.Context, indexed keyIndex) (netstate.Obser
 func (c *Client) Intact(ctx context.Context, k netstate.ServiceKey) (bool, error) {
 	return c.table.Intact(ctx, k)
 }
+
+// LacksScheduler reports whether the kernel would reject a scheduler: see ipvs.Table.LacksScheduler.
+func (c *Client) LacksScheduler(ctx context.Context, name string) bool {
+	return c.table.LacksScheduler(ctx, name)
+}

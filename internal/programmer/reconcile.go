@@ -110,7 +110,7 @@ func (r *reconciler) apply(ctx context.Context, jobs []*job) {
 				j.entry.outcome = j.entry.outcome.notProgrammed(fmt.Errorf("reading the kernel state of %s: %w", j.key, errs[i]))
 				j.aborted = true
 			} else {
-				r.plan(j, observations[i])
+				r.plan(ctx, j, observations[i])
 			}
 		}
 	}
@@ -126,10 +126,10 @@ func (j *job) planBlocked() {
 		_, present := have.Addresses[k]
 		return !present
 	})
-	j.diff(netstate.Observation{State: have}, want)
+	j.setStages(have, want, netstate.Diff(have, want))
 }
 
-func (r *reconciler) plan(j *job, have netstate.Observation) {
+func (r *reconciler) plan(ctx context.Context, j *job, have netstate.Observation) {
 	want, memory, nextStep := r.target(j, have)
 	want, j.withheld = j.limits.apply(j.key, want)
 	previous := j.entry.outcome
@@ -147,7 +147,7 @@ func (r *reconciler) plan(j *job, have netstate.Observation) {
 		}
 	}
 	j.entry.memory, j.nextStep = memory, nextStep
-	j.diff(have, want)
+	j.setStages(have.State, want, r.withoutFutilePauses(ctx, have.State, want, have.Diff(want)))
 	if len(j.stages) > 0 {
 		r.reportDrift(previous, have.State)
 	}
@@ -194,23 +194,23 @@ func lostQuorums(memory plan.Memory) map[netstate.ServiceKey]struct{} {
 	return services
 }
 
-// diff sets the job's stages to the permitted operations that turn have into want.
-func (j *job) diff(have netstate.Observation, want netstate.State) {
+// setStages sets the job's stages to the permitted operations of diff, which turns have into want.
+func (j *job) setStages(have, want netstate.State, diff []netstate.Op) {
 	var ops []netstate.Op
-	for _, op := range have.Diff(want) {
+	for _, op := range diff {
 		guard, isGuard := op.(netstate.GuardChange)
 		switch {
-		case j.entry.phase != planned || j.entry.confirmed || j.hasGateway(have.State):
+		case j.entry.phase != planned || j.entry.confirmed || j.hasGateway(have):
 			ops = append(ops, op)
-		case isGuard && netstate.Pauses(have.State, want, guard.Entry):
+		case isGuard && netstate.Pauses(have, want, guard.Entry):
 			// Without the API server, this entry is the only proof that the service may be restored.
-		case safeUnconfirmed(op, have.State):
+		case safeUnconfirmed(op, have):
 			ops = append(ops, op)
 		default:
 			j.unconfirmed = ErrUnconfirmed
 		}
 	}
-	j.progress.State = have.State
+	j.progress.State = have
 	if len(ops) > 0 {
 		j.progress.State = have.Clone()
 	}

@@ -52,6 +52,8 @@ type Kernel interface {
 	// Intact reports in constant time whether a service exists. It may also return false if other
 	// services are missing.
 	Intact(context.Context, netstate.ServiceKey) (bool, error)
+	// LacksScheduler loads the module of a scheduler, and reports whether that failed.
+	LacksScheduler(ctx context.Context, name string) bool
 	// SetTranslation sets the NAT destinations and gateways of all keys.
 	SetTranslation(context.Context, netstate.Translation) error
 	// SetEgress sets the nodes that get the replies to connections from VIPs, and Egress reads them.

@@ -106,6 +106,13 @@ func (t *Table) Features(ctx context.Context) (Features, error) {
 	return f, nil
 }
 
+// LacksScheduler loads the module of a scheduler, and reports whether that failed. It returns false if it cannot tell;
+// the first service that the kernel rejects then decides.
+func (t *Table) LacksScheduler(ctx context.Context, name string) bool {
+	exists, err := t.modules.scheduler(name, func() (bool, error) { return t.probeScheduler(ctx, name) })
+	return err == nil && !exists
+}
+
 // modules caches probe results. Each probe for a missing module makes the kernel run modprobe and
 // log a line.
 type modules struct {

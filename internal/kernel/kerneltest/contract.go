@@ -32,6 +32,7 @@ type Kernel interface {
 	ObserveAll(context.Context, []netstate.Key) ([]netstate.Observation, []error)
 	ApplyAll(context.Context, []netstate.Op) []error
 	Intact(context.Context, netstate.ServiceKey) (bool, error)
+	LacksScheduler(context.Context, string) bool
 	Digests(context.Context) (map[netstate.Key]uint64, error)
 	DigestOf(netstate.Key, netstate.State) (uint64, bool)
 	SetTranslation(context.Context, netstate.Translation) error
@@ -309,6 +310,9 @@ func unknownScheduler(t *testing.T, s *subject) {
 	have := Parse(t, contractState)
 	s.transition(t, netstate.New(), have)
 	for k, v := range have.Services {
+		if s.LacksScheduler(context.Background(), v.Scheduler) || !s.LacksScheduler(context.Background(), noScheduler) {
+			t.Errorf("LacksScheduler must be false for %s, and true for %s", v.Scheduler, noScheduler)
+		}
 		v.Scheduler = noScheduler
 		for _, verb := range []netstate.Verb{netstate.Add, netstate.Set} {
 			err := s.Apply(context.Background(), netstate.ServiceChange{Verb: verb, Entry: k, Value: v})

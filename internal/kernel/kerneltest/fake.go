@@ -79,6 +79,13 @@ func (f *Fake) SetScheduler(name string, p Presence) {
 	f.schedulers[name] = p == Present
 }
 
+// LacksScheduler implements Kernel.
+func (f *Fake) LacksScheduler(_ context.Context, name string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return !f.schedulers[name]
+}
+
 // SetConnections sets the connection counts of a destination until it is deleted.
 func (f *Fake) SetConnections(k netstate.DestinationKey, c netstate.Connections) {
 	f.mu.Lock()

@@ -156,6 +156,11 @@ func (f *Faulty) Intact(ctx context.Context, k netstate.ServiceKey) (bool, error
 	return f.Kernel.Intact(ctx, k)
 }
 
+// LacksScheduler implements Kernel, without faults.
+func (f *Faulty) LacksScheduler(ctx context.Context, name string) bool {
+	return f.Kernel.LacksScheduler(ctx, name)
+}
+
 // DigestOf implements Kernel.
 func (f *Faulty) DigestOf(key netstate.Key, state netstate.State) (uint64, bool) {
 	return f.Kernel.DigestOf(key, state)
