@@ -26,7 +26,8 @@ func (c *cluster) count(t *testing.T, size int) counts {
 	const pods = 5
 	peaks := c.start(t, size)
 	defer c.stop(t)
-	time.Sleep(3 * time.Second) // The first announcements end.
+	// The first announcements end. Each node gets a copy for each VIP, at 1,000 per second.
+	time.Sleep(3*time.Second + time.Duration(size*size)*time.Millisecond)
 	counted, writes := countARP(t, c.activeNode), c.active.total(t, statusWrites)
 	reconciled := c.agent.total(t, reconciles)
 	used := c.measure(t, "counts", func() { c.replaceOneEach(t, c.apps(pods, true), 200*time.Millisecond) }).per(pods)

@@ -116,7 +116,7 @@ func (a *Announcer) setRoleBatch(to role, vips []netip.Addr) {
 // family, even if they never requested the VIP.
 func (a *Announcer) SetGateways(gateways []netip.Addr) { a.neighbors.setGateways(gateways) }
 
-// SetNodes sets the nodes that get a directed copy of each initial burst, within maxNodeCopies. A switch that
+// SetNodes sets the nodes that get a directed copy of each initial burst. A switch that
 // suppresses ARP hides their requests, and floods no announcement to them.
 func (a *Announcer) SetNodes(nodes []netip.Addr) { a.neighbors.setNodes(nodes) }
 

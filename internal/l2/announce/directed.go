@@ -8,15 +8,21 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
-// tableTTL is how long a copy of the kernel's neighbor table is used.
-const tableTTL = time.Second
+const (
+	// tableTTL is how long a copy of the kernel's neighbor table is used.
+	tableTTL = time.Second
+	// nodeCopyTimeout is how long after a VIP's first announcement its copies for nodes may start. By then, a node
+	// has found the new MAC address itself: see announceOffsets.
+	nodeCopyTimeout = 40 * time.Second
+)
 
 // directedQueue holds the directed announcements that are still unsent. They have a queue of their
 // own so that the many neighbors of one VIP do not delay the broadcasts for other VIPs. It is not
 // safe for concurrent use.
 type directedQueue struct {
-	// clients take precedence over nodes, most of which have not cached the VIP.
-	clients, nodes targetQueue
+	// These are in order of precedence. Every node uses the API server's VIP, but most have cached no other.
+	// A VIP that still waits in a queue is not added again, so a large takeover sends nodes few repetitions.
+	clients, controlPlane, nodes targetQueue
 
 	neighbors Neighbors
 	table     map[netip.Addr]ethernet.MAC
@@ -24,14 +30,20 @@ type directedQueue struct {
 }
 
 // pending reports whether next may be called.
-func (q *directedQueue) pending() bool { return q.clients.pending() || q.nodes.pending() }
+func (q *directedQueue) pending() bool { return q.firstPending() != nil }
+
+func (q *directedQueue) firstPending() *targetQueue {
+	for _, queue := range []*targetQueue{&q.clients, &q.controlPlane, &q.nodes} {
+		if queue.pending() {
+			return queue
+		}
+	}
+	return nil
+}
 
 // next removes and returns the next announcement. It may block to look up the recipient's MAC address.
 func (q *directedQueue) next(ctx context.Context, now time.Time) (netip.Addr, target) {
-	from := &q.clients
-	if !from.pending() {
-		from = &q.nodes
-	}
+	from := q.firstPending()
 	to := from.targets[0]
 	from.targets = from.targets[1:]
 	if to.mac.IsZero() && q.neighbors != nil {

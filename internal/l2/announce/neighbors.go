@@ -8,13 +8,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
-const (
-	// maxRequesters bounds the pairs of VIP and neighbor that are remembered.
-	maxRequesters = 1024
-	// maxNodeCopies bounds the product of nodes and VIPs up to which all nodes get directed announcements.
-	// At DefaultSpacing, that many take a second.
-	maxNodeCopies = 1024
-)
+// maxRequesters bounds the pairs of VIP and neighbor that are remembered.
+const maxRequesters = 1024
 
 // requester is a neighbor that has requested the MAC address of a VIP.
 type requester struct{ vip, addr netip.Addr }
@@ -94,19 +89,15 @@ func (c *neighborCache) targets(vip netip.Addr) []target {
 	return targets
 }
 
-// nodeTargets returns the nodes of the VIP's family, or none if there are more than limit.
-func (c *neighborCache) nodeTargets(vip netip.Addr, limit int) []target {
+// nodeTargets returns the nodes of the VIP's family.
+func (c *neighborCache) nodeTargets(vip netip.Addr) []target {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var targets []target
 	for _, node := range c.nodes {
-		if ethernet.FamilyOf(node) != ethernet.FamilyOf(vip) || node == vip {
-			continue
+		if ethernet.FamilyOf(node) == ethernet.FamilyOf(vip) && node != vip {
+			targets = append(targets, target{addr: node})
 		}
-		if len(targets) == limit {
-			return nil
-		}
-		targets = append(targets, target{addr: node})
 	}
 	return targets
 }

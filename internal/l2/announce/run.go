@@ -32,7 +32,12 @@ func (a *Announcer) Run(ctx context.Context) error {
 	sockets := newSocketManager(a.network, a, a.wake)
 	defer func() { a.report(sockets.close()) }()
 	pacer := &pacer{spacing: a.cfg.Spacing}
-	directed := &directedQueue{clients: newTargetQueue(a.directedTargets), nodes: newTargetQueue(a.nodeTargets), neighbors: a.cfg.Neighbors}
+	directed := &directedQueue{
+		clients:      newTargetQueue(a.directedTargets),
+		controlPlane: newTargetQueue(a.nodeTargets),
+		nodes:        newTargetQueue(a.nodeTargets),
+		neighbors:    a.cfg.Neighbors,
+	}
 	timer := time.NewTimer(untilEvent)
 	defer timer.Stop()
 	for ctx.Err() == nil {
@@ -161,9 +166,12 @@ func (a *Announcer) sendScheduled(now time.Time, directed *directedQueue) error 
 		return err
 	}
 	directed.clients.add(vip)
-	if a.schedule.pastBurst(vip) {
+	switch {
+	case a.schedule.pastBurst(vip):
 		a.probeForConflict(vip)
-	} else {
+	case vip == a.cfg.ControlPlane:
+		directed.controlPlane.add(vip)
+	default:
 		directed.nodes.add(vip)
 	}
 	return nil
@@ -199,18 +207,14 @@ func (a *Announcer) directedTargets(vip netip.Addr) []target {
 	return a.neighbors.targets(vip)
 }
 
-// nodeTargets returns the nodes that get a copy of a VIP's initial burst, if it is still advertised.
+// nodeTargets returns the nodes that get a copy of a VIP's initial burst, unless that is withdrawn or too late.
 func (a *Announcer) nodeTargets(vip netip.Addr) []target {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	switch {
-	case !a.vips.announces(vip):
+	if !a.vips.announces(vip) || a.schedule.age(vip, a.cfg.Now()) > nodeCopyTimeout {
 		return nil
-	case vip == a.cfg.ControlPlane:
-		return a.neighbors.nodeTargets(vip, math.MaxInt)
-	default:
-		return a.neighbors.nodeTargets(vip, maxNodeCopies/a.vips.count[ethernet.FamilyOf(vip)])
 	}
+	return a.neighbors.nodeTargets(vip)
 }
 
 // sendDirected announces a VIP to one neighbor, if it is still advertised.

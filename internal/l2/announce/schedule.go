@@ -75,6 +75,14 @@ func (s *schedule) pastBurst(vip netip.Addr) bool {
 	return ok && e.step > burstLength
 }
 
+// age returns the time since a VIP's first announcement, or 0 before that.
+func (s *schedule) age(vip netip.Addr, now time.Time) time.Duration {
+	if e, ok := s.entries[vip]; ok && e.step > 0 {
+		return now.Sub(e.first)
+	}
+	return 0
+}
+
 // take returns a VIP that is due and advances its schedule. First announcements take precedence,
 // and several overdue announcements of a VIP collapse into one.
 func (s *schedule) take(now time.Time) (netip.Addr, bool) {
