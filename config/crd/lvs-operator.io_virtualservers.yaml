@@ -1197,8 +1197,8 @@ spec:
                   hashing), sed (shortest expected delay), nq (never queue), fo (weighted failover), ovf
                   (weighted overflow) or twos (power of two choices). Defaults to wlc. rr and lc treat all
                   nonzero weights as equal. With mh, open TCP connections survive a director crash even without
-                  connection sync. If the kernel lacks the scheduler's module, the VirtualServer reports
-                  SchedulerUnavailable.
+                  connection sync, unless the condition Accepted reports a connectionLimit that prevents it. If the
+                  kernel lacks the scheduler's module, the VirtualServer reports SchedulerUnavailable.
                 enum:
                 - rr
                 - wrr

@@ -291,6 +291,9 @@ func (p *Planner) plan(ctx context.Context, site Site, key netstate.Key) (progre
 	before, _ := p.Shared.plans.get(key)
 	// Store the plan first, so that the reporter finds it when the director signals the outcome.
 	p.Shared.plans.set(key, result)
+	if p.Shared.plans.blockers.update(key, result.desired) {
+		p.Shared.plans.notify(p.Shared.cluster.Servers.Names(nil))
+	}
 	if result.desired.Empty() {
 		p.Director.Remove(key)
 	} else {

@@ -231,6 +231,7 @@ func (r *Reporter) outcome(vs *v1alpha1.VirtualServer) (conditions.Outcome, bool
 	}
 	keys, pool := plan.Keys(vs), r.Shared.cluster.Pool(vs.Spec.DirectorPoolName)
 	outcome.UsesBGP = pool != nil && pool.Spec.BGP != nil
+	outcome.SloppyBlocked = r.Shared.plans.blockers.protocols()
 	if len(keys) == 0 || pool == nil {
 		// The Planner skips these.
 		outcome.Rejection = rejectionOf(vs, pool)

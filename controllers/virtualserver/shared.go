@@ -60,6 +60,8 @@ type planStore struct {
 	mu    sync.Mutex
 	site  Site
 	byKey map[netstate.Key]storedPlan
+	// blockers summarizes byKey.
+	blockers sloppyBlockers
 	// listener queues VirtualServers for the Reporter. It is nil until the Reporter starts.
 	listener func([]types.NamespacedName)
 }
@@ -136,6 +138,7 @@ func (p *planStore) setSite(site Site) {
 	defer p.mu.Unlock()
 	if p.site.Pool != site.Pool {
 		p.byKey = nil
+		p.blockers.reset()
 	}
 	p.site = site
 }

@@ -27,3 +27,19 @@ func LimitGap(spec *v1alpha1.VirtualServerSpec, usesBGP bool) string {
 		return ""
 	}
 }
+
+// failoverGap describes the failover that a VirtualServer with the scheduler mh loses to the limit of another, or returns "".
+// It does not name that one, which may belong to another tenant.
+func (in Outcome) failoverGap() string {
+	if in.UsesBGP || len(in.SloppyBlocked) == 0 || proxied(&in.VirtualServer.Spec) {
+		return ""
+	}
+	for _, service := range servicesOf(in) {
+		stateless := in.Addresses[service.Key.Addr].Desired.State.Services[service].Stateless()
+		if stateless && slices.Contains(in.SloppyBlocked, service.Protocol) {
+			return "another VirtualServer of the pool has a connectionLimit, so despite the scheduler mh, " +
+				"only the connections that connection sync has copied survive a director's crash"
+		}
+	}
+	return ""
+}

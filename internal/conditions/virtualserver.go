@@ -38,6 +38,8 @@ type Outcome struct {
 	DirectorsProblem string
 	// UsesBGP describes the pool.
 	UsesBGP bool
+	// SloppyBlocked are the protocols for which plan.Desired.BlocksSloppyMode is true for some VIP of the pool.
+	SloppyBlocked []netstate.Protocol
 }
 
 // Address is the reconcile result of one VIP.
@@ -147,6 +149,9 @@ func (s *conditionSet) accepted(in Outcome) metav1.Condition {
 	}
 	message := "the spec is valid and allowed by the DirectorPool"
 	if gap := LimitGap(&in.VirtualServer.Spec, in.UsesBGP); gap != "" {
+		message += "; " + gap
+	}
+	if gap := in.failoverGap(); gap != "" {
 		message += "; " + gap
 	}
 	return s.set(v1alpha1.ConditionAccepted, metav1.ConditionTrue, v1alpha1.ReasonAccepted, message)

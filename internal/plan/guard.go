@@ -9,15 +9,15 @@ import (
 )
 
 // qualifiers returns the guard entries that each port of a VirtualServer needs in addition to those
-// that open and mark it. They have no VIP or port yet.
-func (s *Snapshot) qualifiers(vs *parsed.VirtualServer) (entries []netstate.GuardKey) {
+// that open and mark it. They have no VIP or port yet. marked means that all its services are.
+func (s *Snapshot) qualifiers(vs *parsed.VirtualServer, marked bool) (entries []netstate.GuardKey) {
 	if vs.Proxied() || vs.ProxiesInternal {
 		entries = append(entries, netstate.GuardKey{Proxied: vs.Proxied(), Internal: !vs.Proxied()})
 	}
 	if vs.HostMethod.Masquerades {
 		entries = append(entries, netstate.GuardKey{Masqueraded: true})
 	}
-	if s.schedulesOnlySYN(vs, netstate.TCP) {
+	if s.schedulesOnlySYN(vs, netstate.TCP) || s.shieldsLimit(vs, marked) {
 		entries = append(entries, netstate.GuardKey{Stateful: true})
 	}
 	if rate := vs.Policy.ConnectionsPerSecond; rate > 0 {

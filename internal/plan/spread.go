@@ -21,8 +21,37 @@ func (s *Snapshot) usesBGP() bool { return s.Pool != nil && s.Pool.Spec.BGP != n
 
 // schedulesOnlySYN reports whether a port needs netstate.GuardKey.Stateful. With BGP, sloppy mode
 // stays on for the spread VIPs, and would send the unknown connections of other services to arbitrary
-// servers instead of the relay. Persistent NAT stays unmarked: see checkTranslatable.
+// servers instead of the relay.
 func (s *Snapshot) schedulesOnlySYN(vs *parsed.VirtualServer, protocol netstate.Protocol) bool {
+	return s.usesBGP() && protocol == netstate.TCP && s.canShield(vs)
+}
+
+// shieldsLimit reports whether a VirtualServer needs netstate.GuardKey.Stateful so that sloppy mode cannot bypass its
+// connection limit. It gets no mark for that alone: a mark replaces the IPVS service, which ends open connections.
+func (s *Snapshot) shieldsLimit(vs *parsed.VirtualServer, marked bool) bool {
+	return marked && vs.Policy.ConnectionsPerSecond > 0 && s.canShield(vs)
+}
+
+// canShield reports whether the guard can hide a VirtualServer's TCP ports from sloppy mode. Persistent NAT stays
+// unmarked: see checkTranslatable.
+func (s *Snapshot) canShield(vs *parsed.VirtualServer) bool {
 	persistentNAT := vs.HostMethod.Kernel == netstate.NAT && vs.Service.Persistence > 0
-	return !persistentNAT && s.usesBGP() && s.guarded() && protocol == netstate.TCP && !vs.Service.Stateless() && !vs.Proxied()
+	return !persistentNAT && s.guarded() && !vs.Service.Stateless() && !vs.Proxied()
+}
+
+// BlocksSloppyMode reports whether the VIP has a connection limit that only sloppy mode would let packets of a protocol
+// bypass. A pool without BGP then keeps that mode off.
+func (d Desired) BlocksSloppyMode(protocol netstate.Protocol) bool {
+	for k := range d.State.Guard {
+		if !k.Limits() || k.Protocol != protocol {
+			continue
+		}
+		_, shielded := d.State.Guard[netstate.GuardKey{VIP: k.VIP, Protocol: protocol, Port: k.Port, EndPort: k.EndPort, Stateful: true}]
+		_, proxied := d.State.Guard[netstate.GuardKey{VIP: k.VIP, Protocol: protocol, Port: k.Port, EndPort: k.EndPort, Proxied: true}]
+		service, _ := d.State.ServiceAt(netstate.Key{Addr: k.VIP}, protocol, k.Port)
+		if !shielded && !proxied && !d.State.Services[service].Stateless() {
+			return true
+		}
+	}
+	return false
 }

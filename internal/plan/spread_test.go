@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
@@ -32,6 +33,25 @@ func TestWhichVIPsAreSpread(t *testing.T) {
 		text := fmt.Sprint(desired.State.Guard, desired.State.Services)
 		if desired.Spreads() != tc.spreads || strings.Contains(text, "guard stateful") != tc.stateful || strings.Contains(text, "service marked") != tc.stateful {
 			t.Errorf("%+v: Spreads() = %t, with the state\n%s", tc, desired.Spreads(), text)
+		}
+	}
+}
+
+func TestLimitShieldsOnlyServicesThatHaveAMark(t *testing.T) {
+	for _, marked := range []bool{false, true} {
+		s, spec := natSnapshot()
+		s.Marked = marked
+		spec.ForwardingMethod = "DR"
+		spec.RealServers = []v1alpha1.RealServer{{Address: "192.168.11.135"}}
+		spec.Ports = []v1alpha1.Port{{Port: 80}}
+		unlimited := mustPlan(t, *s).State
+		spec.ConnectionLimit = &v1alpha1.ConnectionLimit{PerSecond: 100}
+		limited := mustPlan(t, *s).State
+		if !maps.Equal(limited.Services, unlimited.Services) {
+			t.Errorf("the limit turned the services %v into %v", unlimited.Services, limited.Services)
+		}
+		if shielded := strings.Contains(fmt.Sprint(limited.Guard), "guard stateful"); shielded != marked {
+			t.Errorf("marked: %t, with the entries %v", marked, limited.Guard)
 		}
 	}
 }

@@ -69,8 +69,8 @@ func (e *entry) summarize() summary {
 				s.has[hasStatelessSCTP] = true
 			}
 		}
-		s.has[hasLimitedTCP] = limitsStateful(e.desired.State, netstate.TCP)
-		s.has[hasLimitedSCTP] = limitsStateful(e.desired.State, netstate.SCTP)
+		s.has[hasLimitedTCP] = e.desired.BlocksSloppyMode(netstate.TCP)
+		s.has[hasLimitedSCTP] = e.desired.BlocksSloppyMode(netstate.SCTP)
 		s.has[hasEgress] = len(e.desired.Egress) > 0
 		s.has[hasLinks], s.has[hasNodes] = len(e.desired.Links) > 0, len(e.desired.Nodes) > 0
 	}
@@ -140,18 +140,4 @@ func (s *keySet) list() []netstate.Key {
 		s.sorted = slices.SortedFunc(maps.Keys(s.keys), netstate.Key.Compare)
 	}
 	return s.sorted
-}
-
-// limitsStateful reports whether a service of a protocol has a connection limit, and is not stateless.
-func limitsStateful(desired netstate.State, protocol netstate.Protocol) bool {
-	for k := range desired.Guard {
-		if !k.Limits() || k.Protocol != protocol {
-			continue
-		}
-		service, _ := desired.ServiceAt(netstate.Key{Addr: k.VIP}, k.Protocol, k.Port)
-		if !desired.Services[service].Stateless() {
-			return true
-		}
-	}
-	return false
 }

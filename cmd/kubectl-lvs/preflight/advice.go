@@ -198,7 +198,11 @@ func workloadItems(in *Installation) []checklistItem {
 		return slices.Compact(names)
 	}
 	return []checklistItem{
-		{"scheduler", "with mh, the newest connections also survive a director's crash", servers(couldUseMaglev)},
+		{
+			"scheduler", "with mh, the newest connections also survive a director's crash, " +
+				"unless another VirtualServer of a pool without BGP has a connectionLimit",
+			servers(couldUseMaglev),
+		},
 		{
 			"whenAllFail", "if a check selects a database primary, set Stop in the VirtualServer or in its Service's " +
 				"balancing annotation, or replicas can receive writes",

@@ -62,7 +62,8 @@ func (r *Relay) state(desired guard.Relay, possible bool) relayState {
 // another server would reset it. The setting is node-wide, so with both kinds of service it is on
 // only while there is no relay. See the manual's page on schedulers.
 //
-// It also lets packets that no connection limit counts create entries. A limit of another service therefore keeps it off.
+// It also lets packets that no connection limit counts create entries. A limit of another service therefore keeps it off,
+// unless the guard shields that service.
 func sloppyMode(s programmer.Schedulers, relay relayState) *netstate.Sloppy {
 	mode := &netstate.Sloppy{TCP: s.StatelessTCP && !s.LimitedTCP, SCTP: s.StatelessSCTP && !s.LimitedSCTP}
 	if !mode.TCP || !s.OtherTCP {
