@@ -15,6 +15,9 @@ func Routine(old, desired v1alpha1.VirtualServerStatus) bool {
 	if !sameSummary || !stateChanged(old, desired) || !slices.ContainsFunc(old.RealServers, isPod) {
 		return false
 	}
+	if hidesFailureOrRecovery(old, desired) {
+		return false
+	}
 	for _, server := range desired.RealServers {
 		if !isRoutineStep(old.RealServers, server) {
 			return false
@@ -27,6 +30,34 @@ func Routine(old, desired v1alpha1.VirtualServerStatus) bool {
 		}
 	}
 	return true
+}
+
+// hidesFailureOrRecovery reports whether the counts show a failure or a recovery that a truncated list cannot.
+// There, a failing pod looks new, and a recovered one looks deleted.
+func hidesFailureOrRecovery(old, desired v1alpha1.VirtualServerStatus) bool {
+	before, after := old.RealServerCounts, desired.RealServerCounts
+	truncated := max(len(old.RealServers), len(desired.RealServers)) >= maxRealServers
+	if !truncated || before == nil || after == nil {
+		return false
+	}
+	moreReady := int(after.Ready - before.Ready)
+	moreUnready := int(after.Total-before.Total) - moreReady
+	failed := moreUnready > 0 && moreReady+newlyTerminating(old.RealServers, desired.RealServers) < 0
+	recovered := moreUnready < 0 && moreReady > 0
+	return failed || recovered
+}
+
+// newlyTerminating counts the terminating pods that were Up or unlisted before.
+func newlyTerminating(old, desired []v1alpha1.RealServerStatus) int {
+	pods := map[string]bool{}
+	for _, server := range desired {
+		i := slices.IndexFunc(old, sameServer(server))
+		wasUp := i < 0 || old[i].State == v1alpha1.ObservedUp
+		if wasUp && isTerminating(server) {
+			pods[server.Pod] = true
+		}
+	}
+	return len(pods)
 }
 
 func withoutServers(status v1alpha1.VirtualServerStatus) v1alpha1.VirtualServerStatus {

@@ -1,7 +1,9 @@
 package conditions
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -61,6 +63,48 @@ func TestRoutine(t *testing.T) {
 		change(after)
 		if Routine(before, *after) {
 			t.Errorf("%s, during a rollout: routine", name)
+		}
+	}
+}
+
+// statusOfPods returns the status of pods that are ready (r), unready (u) or terminating (t).
+func statusOfPods(pods string) v1alpha1.VirtualServerStatus {
+	states := map[rune]v1alpha1.RealServerStatus{
+		'r': {State: v1alpha1.ObservedUp},
+		'u': {State: v1alpha1.ObservedDown, Reason: plan.PodNotReady},
+		't': {State: v1alpha1.ObservedDraining, Reason: plan.PodTerminating},
+	}
+	var servers []v1alpha1.RealServerStatus
+	for i, state := range pods {
+		server := states[state]
+		server.Address, server.Pod = fmt.Sprint("10.0.0.", i), fmt.Sprint("pod-", i)
+		servers = append(servers, server)
+	}
+	slices.SortStableFunc(servers, func(a, b v1alpha1.RealServerStatus) int { return severity(a.State) - severity(b.State) })
+	count := func(state string) int32 { return int32(strings.Count(pods, state)) }
+	return v1alpha1.VirtualServerStatus{
+		RealServers:      servers[:min(len(servers), maxRealServers)],
+		RealServerCounts: &v1alpha1.RealServerCounts{Total: count("r") + count("u"), Ready: count("r"), Draining: count("t")},
+	}
+}
+
+func TestRoutineWithATruncatedList(t *testing.T) {
+	n := strings.Repeat
+	for name, tc := range map[string]struct {
+		before, after string
+		routine       bool
+	}{
+		"unlisted pods fail":         {n("r", 100), n("r", 70) + n("u", 30), false},
+		"one fails during a rollout": {n("r", 100), n("r", 97) + "uttuu", false},
+		"one fails and stays hidden": {n("u", 70) + n("r", 30), n("u", 71) + n("r", 29), false},
+		"pods recover":               {n("r", 70) + n("u", 30), n("r", 100), false},
+		"pods start":                 {n("r", 100), n("r", 105) + n("u", 30), true},
+		"pods are replaced":          {n("r", 100), n("r", 80) + n("t", 20) + n("u", 20), true},
+		"ready pods are gone":        {n("r", 100), n("r", 70), true},
+		"unready pods are gone":      {n("r", 70) + n("u", 30), n("r", 70), true},
+	} {
+		if got := Routine(statusOfPods(tc.before), statusOfPods(tc.after)); got != tc.routine {
+			t.Errorf("%s: routine = %t, want %t", name, got, tc.routine)
 		}
 	}
 }
