@@ -76,7 +76,7 @@ type DirectorStatus struct {
 	// writes Alive for all directors. While Alive is False, the rest of the status is stale.
 	// +listType=map
 	// +listMapKey=type
-	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:MaxItems=32
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 

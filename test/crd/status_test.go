@@ -5,6 +5,7 @@ package crd
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -65,6 +66,21 @@ func applyStatus(ctx context.Context, t *testing.T, object client.Object, manage
 	if err != nil {
 		t.Fatalf("applying the status as %s: %v", manager, err)
 	}
+}
+
+// TestDirectorHasRoomForMoreConditions guards a reserve. Helm does not upgrade CRDs, and the chart does not compare
+// their limits, so a limit must rise at least one release before a director needs it.
+func TestDirectorHasRoomForMoreConditions(t *testing.T) {
+	create(t.Context(), t, object(t, "Director", `{metadata: {name: conditions}, spec: {nodeName: conditions}}`))
+	director := &v1alpha1.Director{
+		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: "Director"},
+		ObjectMeta: metav1.ObjectMeta{Name: "conditions"},
+	}
+	for i := range 32 {
+		director.Status.Conditions = append(director.Status.Conditions,
+			metav1.Condition{Type: fmt.Sprint("Type", i), Status: metav1.ConditionTrue, Reason: "Any", LastTransitionTime: metav1.Now()})
+	}
+	applyStatus(t.Context(), t, director, "lvs-director/conditions")
 }
 
 func TestPrinterColumns(t *testing.T) {
