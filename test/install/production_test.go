@@ -83,3 +83,42 @@ func TestPlaceholderImageIsRefused(t *testing.T) {
 	must(t, c.Client.Create(t.Context(), node))
 	must(t, install("services.enabled=true"))
 }
+
+func TestUpgradeToThePlaceholderImageIsRefused(t *testing.T) {
+	c := newCluster(t)
+	c.install(t)
+	upgrade := func(values string, refused bool) {
+		t.Helper()
+		_, err := run(t, "HELM", upgradeCommand("--dry-run=server", "--kubeconfig", c.kubeconfig, "--set", "skipCRDCheck=true,"+values)...)
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "replaced by the placeholder") {
+			t.Errorf("%s: got %v, want refused = %t", values, err, refused)
+		}
+	}
+	const forgetful, placeholder = "director.logLevel=debug", "lvs-operator.local/lvs-operator:dev"
+	upgrade(forgetful, true)
+	for _, values := range []string{"image.tag=dev", "image.pullPolicy=Never", "forceRevision=2"} {
+		upgrade(values, false)
+	}
+	_, err := template(t, "--is-upgrade")
+	must(t, err)
+
+	t.Log("a node lists other images, has imported the placeholder, or may have omitted it")
+	node := &corev1.Node{}
+	node.Name = "first"
+	must(t, c.Client.Create(t.Context(), node))
+	other := corev1.ContainerImage{Names: []string{"other"}}
+	for i, images := range [][]corev1.ContainerImage{{other}, {other, {Names: []string{placeholder}}}, slices.Repeat([]corev1.ContainerImage{other}, 50)} {
+		node.Status.Images = images
+		must(t, c.Client.Status().Update(t.Context(), node))
+		upgrade(forgetful, i == 0)
+	}
+	must(t, c.Client.Delete(t.Context(), node))
+
+	t.Log("Flux manages the release, or the placeholder already runs")
+	const directors = "daemonset/lvs-operator-director"
+	c.run(t, "KUBECTL", "label", directors, "--namespace", namespace, "helm.toolkit.fluxcd.io/name=lvs")
+	upgrade(forgetful, false)
+	c.run(t, "KUBECTL", "label", directors, "--namespace", namespace, "helm.toolkit.fluxcd.io/name-")
+	c.run(t, "KUBECTL", "set", "image", directors, "--namespace", namespace, "*="+placeholder)
+	upgrade(forgetful, false)
+}

@@ -108,3 +108,24 @@ The nodes that the placement .before selects, if the placement .after selects no
 {{- end -}}
 {{- toJson $found -}}
 {{- end }}
+
+{{/*
+Non-empty if the image is the default, which no registry has, and no node lists it as imported. Only the cluster shows
+that, so helm template accepts the image. By default a kubelet lists at most 50 images. If all lists are that long, the
+image may be there, and only an installation counts it as missing.
+*/}}
+{{- define "lvs-operator.lacksPlaceholder" -}}
+{{- $image := include "lvs-operator.image" . -}}
+{{- if and (eq $image "lvs-operator.local/lvs-operator:dev") (not .Values.image.tag) (ne .Values.image.pullPolicy "Never") -}}
+{{- with lookup "v1" "Node" "" "" -}}
+{{- $listed := false -}}
+{{- $conclusive := or $.Release.IsInstall (not .items) -}}
+{{- range .items -}}
+{{- $images := (.status).images | default list -}}
+{{- if ne (len $images) 50 }}{{ $conclusive = true }}{{ end -}}
+{{- range $images }}{{ if has $image (.names | default list) }}{{ $listed = true }}{{ end }}{{ end -}}
+{{- end -}}
+{{- if and $conclusive (not $listed) }}yes{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- end }}

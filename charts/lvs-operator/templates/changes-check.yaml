@@ -131,6 +131,11 @@ nothing, so it is never refused. docs/reference/changing-values.md lists the cas
 {{- if and (eq (last $running) (last $next)) (regexFind $tag (first $running)) $.Values.image.tag (ne (regexFind $tag (first $running)) (regexFind $tag (first $next))) -}}
 {{- $problems = append $problems "image.tag has changed, but image.digest still selects the running image. Change or clear the digest." -}}
 {{- end -}}
+{{- /* Flux never forgets values, and its post-renderers can replace the image after this check. */ -}}
+{{- $fromFlux := hasKey (.metadata.labels | default dict) "helm.toolkit.fluxcd.io/name" -}}
+{{- if and (ne (first $running) (first $next)) (not $fromFlux) (include "lvs-operator.lacksPlaceholder" $) -}}
+{{- $problems = append $problems (printf "the image %s would be replaced by the placeholder %s, which no node lists. Pass your file with --values, or add --reset-then-reuse-values. If your nodes have imported the placeholder, or a post-renderer replaces it, set image.tag=dev." (join "@" $running) (first $next)) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 

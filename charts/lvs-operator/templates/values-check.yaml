@@ -15,17 +15,6 @@
 {{- end -}}
 {{- end -}}
 
-{{- /*
-No registry has the default image, but nodes can import it. Only the cluster shows whether they have, so helm template,
-in which lookup returns nothing, accepts it.
-*/ -}}
-{{- $image := include "lvs-operator.image" . -}}
-{{- if and .Release.IsInstall (eq $image "lvs-operator.local/lvs-operator:dev") (not .Values.image.tag) (ne .Values.image.pullPolicy "Never") -}}
-{{- with lookup "v1" "Node" "" "" -}}
-{{- $names := list -}}
-{{- range .items }}{{ range (.status).images }}{{ $names = concat $names (.names | default list) }}{{ end }}{{ end -}}
-{{- if not (has $image $names) -}}
-{{- fail (printf "the image %s is a placeholder, and no node lists it. Set image.repository and image.tag (docs/guides/install.md#install-with-helm). If your nodes have imported it, set image.tag=dev." $image) -}}
-{{- end -}}
-{{- end -}}
+{{- if and .Release.IsInstall (include "lvs-operator.lacksPlaceholder" .) -}}
+{{- fail (printf "the image %s is a placeholder, and no node lists it. Set image.repository and image.tag (docs/guides/install.md#install-with-helm). If your nodes have imported it, set image.tag=dev." (include "lvs-operator.image" .)) -}}
 {{- end -}}
