@@ -4,7 +4,7 @@ package install
 
 import (
 	"errors"
-	"strings"
+	"regexp"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -14,16 +14,19 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// manager returns a client with the identity of the manager's ServiceAccount.
-func (c cluster) manager(t *testing.T) client.Client {
+// as returns a client with the identity of a component's pod on the node worker.
+func (c cluster) as(t *testing.T, component string) client.Client {
 	t.Helper()
 	config := rest.CopyConfig(c.Config)
-	config.Impersonate = rest.ImpersonationConfig{UserName: "system:serviceaccount:" + namespace + ":lvs-operator-manager"}
-	manager, err := client.New(config, client.Options{Scheme: c.Scheme})
+	config.Impersonate = rest.ImpersonationConfig{
+		UserName: "system:serviceaccount:" + namespace + ":lvs-operator-" + component,
+		Extra:    map[string][]string{"authentication.kubernetes.io/node-name": {"worker"}},
+	}
+	account, err := client.New(config, client.Options{Scheme: c.Scheme})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return manager
+	return account
 }
 
 // dryPatch applies a merge patch to an object, or to its status, without storing the result.
@@ -38,7 +41,7 @@ func dryPatch(t *testing.T, as client.Client, object client.Object, status bool,
 
 // deniedByPolicy distinguishes an admission policy's denial from RBAC and validation errors.
 func deniedByPolicy(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "denied request: the manager may")
+	return err != nil && regexp.MustCompile(`denied request: [\w ]+ may `).MatchString(err.Error())
 }
 
 func awaitPolicy(t *testing.T, forbidden func() error) {
@@ -51,6 +54,22 @@ func awaitPolicy(t *testing.T, forbidden func() error) {
 	})
 }
 
+const (
+	newOwner      = `{"metadata":{"ownerReferences":[{"apiVersion":"v1","kind":"Node","name":"gone","uid":"1"}]}}`
+	newFinalizer  = `{"metadata":{"finalizers":["example.com/new"]}}`
+	newLabel      = `{"metadata":{"labels":{"team":"b"}}}`
+	newAnnotation = `{"metadata":{"annotations":{"note":"b"}}}`
+)
+
+func wantDenied(t *testing.T, as client.Client, object client.Object, status bool, patches ...string) {
+	t.Helper()
+	for _, patch := range patches {
+		if err := dryPatch(t, as, object, status, patch); !deniedByPolicy(err) {
+			t.Errorf("%s: %v, want it denied", patch, err)
+		}
+	}
+}
+
 func TestAdmissionPoliciesRestrictTheManager(t *testing.T) {
 	c := newCluster(t)
 	c.install(t, "--set-json", `director.nodeSelector={"node-role.kubernetes.io/control-plane":""}`)
@@ -60,13 +79,14 @@ func TestAdmissionPoliciesRestrictTheManager(t *testing.T) {
 		if err := c.Client.Create(t.Context(), node); err != nil {
 			t.Fatal(err)
 		}
-		manager := c.manager(t)
+		manager := c.as(t, "manager")
 		awaitPolicy(t, func() error {
 			return dryPatch(t, manager, node, false, `{"metadata":{"labels":{"node-role.kubernetes.io/control-plane":""}}}`)
 		})
 		if err := dryPatch(t, manager, node, false, `{"metadata":{"labels":{"lvs-operator.io/director":"true"}}}`); err != nil {
 			t.Errorf("the manager's own label: %v", err)
 		}
+		wantDenied(t, manager, node, false, newOwner, newFinalizer)
 	})
 }
 
@@ -81,7 +101,7 @@ func testServicePolicy(t *testing.T, c cluster) {
 	if err := errors.Join(c.Client.Create(t.Context(), bare), c.Client.Create(t.Context(), service)); err != nil {
 		t.Fatal(err)
 	}
-	manager := c.manager(t)
+	manager := c.as(t, "manager")
 	awaitPolicy(t, func() error { return dryPatch(t, manager, service, false, `{"spec":{"selector":{"app":"other"}}}`) })
 
 	const assign = `{"metadata":{"annotations":{"lvs-operator.io/assigned-addresses":"192.0.2.2"}}}`

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -116,6 +117,31 @@ func TestNoDangerousPermissions(t *testing.T) {
 				t.Errorf("%q has %q", line, word)
 			}
 		}
+	}
+}
+
+func TestSecurityPageListsEveryAccount(t *testing.T) {
+	page, err := os.ReadFile(root + "/docs/security.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var listed, rendered []string
+	for _, row := range regexp.MustCompile("(?m)^\\| `(lvs-operator-[a-z-]+)`").FindAllStringSubmatch(string(page), -1) {
+		listed = append(listed, row[1])
+	}
+	text, err := template(t, "--set", "services.enabled=true,crds.enabled=true,controlPlane.address=192.168.11.100")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for key := range decode(t, text) {
+		if name, ok := strings.CutPrefix(key, "ServiceAccount/"); ok {
+			rendered = append(rendered, name)
+		}
+	}
+	slices.Sort(listed)
+	slices.Sort(rendered)
+	if diff := cmp.Diff(rendered, listed); diff != "" {
+		t.Errorf("the accounts differ (-chart +docs/security.md):\n%s", diff)
 	}
 }
 

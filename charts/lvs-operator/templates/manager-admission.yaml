@@ -35,6 +35,11 @@ spec:
       variables.annotations.all(k, k == 'lvs-operator.io/chosen-director' || k in variables.annotationsBefore && variables.annotations[k] == variables.annotationsBefore[k]) &&
       variables.annotationsBefore.all(k, k == 'lvs-operator.io/chosen-director' || k in variables.annotations)
     message: the manager may change only the node labels that select directors
+  # The garbage collector deletes a Node whose owner is missing.
+  - expression: >-
+      object.metadata.?ownerReferences.orValue([]) == oldObject.metadata.?ownerReferences.orValue([]) &&
+      object.metadata.?finalizers.orValue([]) == oldObject.metadata.?finalizers.orValue([])
+    message: the manager may not change the owners or finalizers of a Node
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -1,0 +1,28 @@
+# Restricts the Secrets that directors can create. RBAC cannot express this, so a stolen token could
+# otherwise request the token of another service account, under a name that directors may read.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: lvs-operator-director
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE]
+      resources: [secrets]
+  matchConditions:
+  - name: directors
+    expression: request.userInfo.username == 'system:serviceaccount:lvs-operator-system:lvs-operator-director'
+  validations:
+  - expression: object.metadata.name == 'lvs-gossip' && object.type == 'Opaque'
+    message: a director may create only the Secret lvs-gossip, with the type Opaque
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: lvs-operator-director
+spec:
+  policyName: lvs-operator-director
+  validationActions: [Deny]
