@@ -23,7 +23,7 @@ func (b *sloppyBlockers) update(key netstate.Key, desired plan.Desired) (changed
 	defer b.mu.Unlock()
 	for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.SCTP} {
 		before := len(b.vips[protocol]) > 0
-		if desired.BlocksSloppyMode(protocol) {
+		if desired.State.BlocksSloppyMode(protocol) {
 			b.add(protocol, key)
 		} else {
 			delete(b.vips[protocol], key)

@@ -38,7 +38,7 @@ type Outcome struct {
 	DirectorsProblem string
 	// UsesBGP describes the pool.
 	UsesBGP bool
-	// SloppyBlocked are the protocols for which plan.Desired.BlocksSloppyMode is true for some VIP of the pool.
+	// SloppyBlocked are the protocols for which netstate.State.BlocksSloppyMode is true for some VIP of the pool.
 	SloppyBlocked []netstate.Protocol
 }
 

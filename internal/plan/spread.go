@@ -38,20 +38,3 @@ func (s *Snapshot) canShield(vs *parsed.VirtualServer) bool {
 	persistentNAT := vs.HostMethod.Kernel == netstate.NAT && vs.Service.Persistence > 0
 	return !persistentNAT && s.guarded() && !vs.Service.Stateless() && !vs.Proxied()
 }
-
-// BlocksSloppyMode reports whether the VIP has a connection limit that only sloppy mode would let packets of a protocol
-// bypass. A pool without BGP then keeps that mode off.
-func (d Desired) BlocksSloppyMode(protocol netstate.Protocol) bool {
-	for k := range d.State.Guard {
-		if !k.Limits() || k.Protocol != protocol {
-			continue
-		}
-		_, shielded := d.State.Guard[netstate.GuardKey{VIP: k.VIP, Protocol: protocol, Port: k.Port, EndPort: k.EndPort, Stateful: true}]
-		_, proxied := d.State.Guard[netstate.GuardKey{VIP: k.VIP, Protocol: protocol, Port: k.Port, EndPort: k.EndPort, Proxied: true}]
-		service, _ := d.State.ServiceAt(netstate.Key{Addr: k.VIP}, protocol, k.Port)
-		if !shielded && !proxied && !d.State.Services[service].Stateless() {
-			return true
-		}
-	}
-	return false
-}

@@ -69,8 +69,8 @@ func (e *entry) summarize() summary {
 				s.has[hasStatelessSCTP] = true
 			}
 		}
-		s.has[hasLimitedTCP] = e.desired.BlocksSloppyMode(netstate.TCP)
-		s.has[hasLimitedSCTP] = e.desired.BlocksSloppyMode(netstate.SCTP)
+		s.has[hasLimitedTCP] = e.desired.State.BlocksSloppyMode(netstate.TCP)
+		s.has[hasLimitedSCTP] = e.desired.State.BlocksSloppyMode(netstate.SCTP)
 		s.has[hasEgress] = len(e.desired.Egress) > 0
 		s.has[hasLinks], s.has[hasNodes] = len(e.desired.Links) > 0, len(e.desired.Nodes) > 0
 	}

@@ -151,7 +151,7 @@ type Schedulers struct {
 	// StatelessTCP and StatelessSCTP mean that a netstate.Stateless service of that protocol
 	// exists. OtherTCP means that any other TCP service does.
 	StatelessTCP, StatelessSCTP, OtherTCP bool
-	// LimitedTCP and LimitedSCTP mean that plan.Desired.BlocksSloppyMode is true for some VIP.
+	// LimitedTCP and LimitedSCTP mean that netstate.State.BlocksSloppyMode is true for some VIP.
 	LimitedTCP, LimitedSCTP bool
 }
 
