@@ -36,7 +36,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/staleflows"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/webhook"
-	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/election/leaseclient"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -53,7 +53,7 @@ type cluster struct {
 	api      ctrlmanager.API
 	director *director.Director
 	nat      *natcheck.Checker
-	leases   election.TimedLeases
+	leases   leaseclient.TimedLeases
 	repairs  *ctrlmanager.Repairs
 	// live reads from the API server, bypassing caches.
 	live client.Client
@@ -95,7 +95,7 @@ func newCluster(ctx context.Context, o options, k *kernel.Client, log *slog.Logg
 	if c.live, err = api.NewClient(); err != nil {
 		return nil, err
 	}
-	c.leases.Leases, err = election.NewLeases(api.Config, o.namespace, state.DefaultLeaseDuration)
+	c.leases.Leases, err = leaseclient.New(api.Config, o.namespace, state.DefaultLeaseDuration)
 	if err != nil {
 		return nil, fmt.Errorf("creating the Lease client: %w", err)
 	}

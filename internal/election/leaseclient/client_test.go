@@ -1,9 +1,10 @@
-package election
+package leaseclient
 
 import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -23,7 +24,7 @@ func TestNewLeasesUsesDedicatedHTTP1Connections(t *testing.T) {
 	defer backend.Close()
 	config := &rest.Config{Host: backend.URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}
 	for range 2 {
-		leases, err := NewLeases(config, "system", duration)
+		leases, err := New(config, "system", 3*time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,4 @@
-package election
+package leaseclient
 
 import (
 	"context"
@@ -25,12 +25,6 @@ const (
 	durationPerLatency = 6
 	maxExtension       = 30 * time.Second
 )
-
-// Adaptive is implemented by Leases that measure the API server's latency.
-type Adaptive interface {
-	// MinDuration returns the shortest lease duration that can be renewed in time, or 0.
-	MinDuration() time.Duration
-}
 
 // latencyMeter derives the lease duration that a slow API server needs. The zero value is ready, and
 // it is safe for concurrent use.
@@ -60,7 +54,7 @@ func (m *latencyMeter) record(start time.Time, latency time.Duration) {
 	}
 }
 
-// MinDuration implements Adaptive.
+// MinDuration implements election.Adaptive.
 func (l *TimedLeases) MinDuration() time.Duration {
 	l.meter.mu.Lock()
 	defer l.meter.mu.Unlock()
@@ -70,7 +64,7 @@ func (l *TimedLeases) MinDuration() time.Duration {
 	return l.meter.duration
 }
 
-// Get implements Leases.
+// Get implements election.Leases.
 func (l *TimedLeases) Get(ctx context.Context, name string, options metav1.GetOptions) (*coordinationv1.Lease, error) {
 	return l.measure(ctx, name, func(ctx context.Context) (*coordinationv1.Lease, error) { return l.Leases.Get(ctx, name, options) })
 }

@@ -1,4 +1,4 @@
-package election
+package leaseclient
 
 import (
 	"context"
@@ -8,10 +8,12 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/internal/election"
 )
 
 type sluggishLeases struct {
-	Leases
+	election.Leases
 	latency func() time.Duration
 }
 

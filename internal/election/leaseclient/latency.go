@@ -1,4 +1,4 @@
-package election
+package leaseclient
 
 import (
 	"context"
@@ -7,21 +7,23 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/internal/election"
 )
 
 // slowUpdate is a fifth of the default timeout of a renewal.
 const slowUpdate = 200 * time.Millisecond
 
 // TimedLeases tracks the updates in flight, so that other writers can back off before a renewal
-// times out. It also implements Adaptive. It is safe for concurrent use.
+// times out. It also implements election.Adaptive. It is safe for concurrent use.
 type TimedLeases struct {
-	Leases
+	election.Leases
 	// started maps the name of a Lease to the start of its update. An Elector sends one at a time.
 	started sync.Map
 	meter   latencyMeter
 }
 
-// Update implements Leases.
+// Update implements election.Leases.
 func (l *TimedLeases) Update(ctx context.Context, lease *coordinationv1.Lease, options metav1.UpdateOptions) (*coordinationv1.Lease, error) {
 	l.started.Store(lease.Name, time.Now())
 	defer l.started.Delete(lease.Name)

@@ -1,4 +1,4 @@
-package election
+package leaseclient
 
 import (
 	"context"
@@ -8,9 +8,11 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/internal/election"
 )
 
-type delayedLeases struct{ Leases }
+type delayedLeases struct{ election.Leases }
 
 func (delayedLeases) Update(_ context.Context, lease *coordinationv1.Lease, _ metav1.UpdateOptions) (*coordinationv1.Lease, error) {
 	time.Sleep(2 * slowUpdate)
