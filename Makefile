@@ -111,6 +111,10 @@ test-race: ## Run the tests of internal/ with the race detector.
 	@command -v gcc >/dev/null || $(CLUSTER) install-gcc
 	RAPID_CHECKS=5 CGO_ENABLED=1 $(GO) test -race -cpu 1 -timeout 20m ./internal/...
 
+.PHONY: test-partitions
+test-partitions: ## Run the election through every partition of a small site, in a simulation. SEED=2 changes its latencies.
+	$(GO) test -count=1 -timeout 60m ./internal/election -run 'TestPartitions$$' -all-partitions -partition-seed $(or $(SEED),1)
+
 .PHONY: test-api
 test-api: ## Run the tests that need an API server.
 	assets=$(call tool,--assets); KUBEBUILDER_ASSETS=$$assets $(GO) test -tags envtest ./test/crd/... ./test/released/... ./test/docs ./controllers/...

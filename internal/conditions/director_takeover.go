@@ -9,8 +9,8 @@ import (
 // Takeover describes what a standby lacks to replace a dead Holder early. The fields correspond to the
 // reasons of EarlyTakeover. Holder is empty if no other director is active.
 type Takeover struct {
-	Holder                        string
-	Unheard, NoReference, OnlyARP bool
+	Holder                                       string
+	Unheard, NoReference, OnlyARP, RoutersSilent bool
 }
 
 func (s *conditionSet) earlyTakeover(in Takeover, candidate bool) {
@@ -27,6 +27,10 @@ func (s *conditionSet) earlyTakeover(in Takeover, candidate bool) {
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonNoReferenceHost,
 			"no known host on the network answers except "+in.Holder+", so a takeover waits for up to half the Lease duration; "+
 				"add a node, or a route through a gateway, on that network")
+	case in.RoutersSilent:
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonNoReferenceHost,
+			"the routers on the network no longer answer, so a takeover waits for the Lease to expire; "+
+				"repair them, or delete the node's routes through them")
 	case in.OnlyARP:
 		s.set(kind, metav1.ConditionUnknown, v1alpha1.ReasonOnlyARP,
 			in.Holder+" answers only ARP, so a takeover waits for the Lease to expire if a switch suppresses ARP; "+

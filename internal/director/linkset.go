@@ -65,6 +65,12 @@ func (s *linkSet) evidence(node string) (hasReference, proven bool) {
 	return false, false
 }
 
+// routersSilent is peerprobe.Prober.RoutersSilent on the primary link.
+func (s *linkSet) routersSilent() bool {
+	links := s.all()
+	return len(links) > 0 && links[0].prober.RoutersSilent()
+}
+
 func (s *linkSet) peersChanged() {
 	if links := s.all(); len(links) > 0 {
 		links[0].prober.PeersChanged()
@@ -100,17 +106,28 @@ func (s *linkSet) updateNextHops() {
 	s.nextHopsMu.Lock()
 	defer s.nextHopsMu.Unlock()
 	view := s.env.View()
+	for _, l := range s.all() {
+		routers, nodes := s.nextHops(view, l.name)
+		l.announcer.SetGateways(routers)
+		l.announcer.SetNodes(nodes)
+	}
+}
+
+func (s *linkSet) nextHops(view *state.View, name string) (routers, nodes []netip.Addr) {
 	var defaults []netip.Addr
 	for _, route := range view.Host.Facts.DefaultRoutes {
 		defaults = append(defaults, route.Gateway)
 	}
+	hops := slices.DeleteFunc(slices.Clone(view.Host.Facts.Gateways), func(addr netip.Addr) bool {
+		return view.Placement.LinkTo(addr) != name || slices.Contains(view.Placement.Gateways, addr)
+	})
+	return arppolicy.SplitNextHops(hops, defaults, s.isNode)
+}
+
+// repeatAnnouncements restarts the announcements of all advertised VIPs.
+func (s *linkSet) repeatAnnouncements() {
 	for _, l := range s.all() {
-		hops := slices.DeleteFunc(slices.Clone(view.Host.Facts.Gateways), func(addr netip.Addr) bool {
-			return view.Placement.LinkTo(addr) != l.name || slices.Contains(view.Placement.Gateways, addr)
-		})
-		routers, nodes := arppolicy.SplitNextHops(hops, defaults, s.isNode)
-		l.announcer.SetGateways(routers)
-		l.announcer.SetNodes(nodes)
+		l.announcer.RepeatAll()
 	}
 }
 

@@ -229,7 +229,8 @@ func (s *session) onTransition(t roles.Transition) {
 	if s.director.cfg.RoleChanged != nil {
 		s.director.cfg.RoleChanged(s.name, len(s.env.View().Groups), t)
 	}
-	if t.Active && t.Reason == string(election.HolderDead) {
+	unreachable := t.Reason == string(election.HolderDead) || t.Reason == string(election.HolderCutOff)
+	if t.Active && unreachable {
 		// The node has just failed a probe, so relaying to it is pointless.
 		s.relay.Suspend(s.env.View().Groups[t.Group].Previous)
 	}

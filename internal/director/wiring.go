@@ -108,6 +108,7 @@ func (s *session) wireLiveness(restored []checkpoint.Group) {
 		BeforeRole:   s.relay.UpdateRole,
 		SetLeader:    s.vips.SetLeader,
 		RequestProbe: s.onSuspicion,
+		Repeat:       s.links.repeatAnnouncements,
 		Persist:      s.director.store.Changed,
 		OnTransition: s.onTransition,
 		OnDamping:    s.onDamping,
@@ -152,5 +153,6 @@ func (s *session) wireChecks() {
 		Publish:      s.gossip.Publish,
 	})
 	s.elections.Outlook.Evidence = s.links.evidence
+	s.elections.Outlook.RoutersSilent = s.links.routersSilent
 	s.candidacy = &candidacy{env: s.env, plans: s.director.Plans, answeringPeer: s.elections.AnsweringPeer}
 }

@@ -14,6 +14,7 @@ func Decide(v View) Decision {
 		d.HandoverReason = ""
 	}
 	d.ClearRequest = d.Write == Renew && v.policy().requestObsolete()
+	d.RoutersLost = d.Write == Renew && v.lostRouters()
 	d.Epoch, d.At = v.epoch(d), v.Now
 	d.Probe, d.Isolated = v.probeTarget(d), v.Network.isolated(v.Now)
 	d.Damped = v.Own.Damping.active(v.Now)
@@ -36,6 +37,8 @@ func (v *View) decideByLease() Decision {
 		return v.decideVacant()
 	case v.Lease.Holder != v.Self.Node:
 		return v.decideStandby()
+	case !v.rebootWait().IsZero():
+		return v.decideRebooted()
 	case v.Lease.Instance != v.Self.Instance:
 		return v.decideRestarted()
 	default:
@@ -132,6 +135,10 @@ func (v *View) decideStandby() Decision {
 		}
 		d.NextAt = earlier(d.NextAt, at)
 	}
+	if v.holderIsCutOff() {
+		// The standbys see the same renewal, and their writes decide between them.
+		return Decision{Write: Acquire, Reason: HolderCutOff}
+	}
 	if at, ok := v.policy().requestAt(v.Own.CandidateSince, v.Own.Damping.Until); ok && v.Now.Before(at) {
 		d.NextAt = earlier(d.NextAt, at)
 	} else if ok {
@@ -141,21 +148,6 @@ func (v *View) decideStandby() Decision {
 }
 
 func (v *View) overloaded() bool { return v.Own.Damping.active(v.Now) && v.Own.Stalls.Recent(v.Now) }
-
-// anticipates reports whether the director announces before its write has taken a dead holder's Lease.
-// Only the first in rank does, because the others write at least rankDelay later. It continues through
-// conflicts and failed requests, for as long as the holder stays dead and no peer takes over.
-func (v *View) anticipates(d Decision) bool {
-	if d.Announce || !v.Self.Candidate || v.Self.Terminating {
-		return false
-	}
-	if !v.Own.Anticipating {
-		return d.Reason == HolderDead && v.takeoverDelay() == 0
-	}
-	at := v.detector().earlyTakeoverAt(v.overloaded())
-	overtaken := v.PeerReports.any(PeerReport.claims) || v.PeerAnnouncedAt.After(at)
-	return !at.IsZero() && !v.Now.Before(at) && !overtaken
-}
 
 // decideRestarted handles a Lease that names an earlier pod on this node. The director takes it
 // at once, candidate or not, and announces without waiting if the API server is unreachable.

@@ -21,6 +21,8 @@ type Decision struct {
 	HandoverReason Reason
 	// ClearRequest makes a Renew remove an obsolete RequestedByAnnotation.
 	ClearRequest bool
+	// RoutersLost is whether a Renew sets RoutersLostAnnotation.
+	RoutersLost bool
 	// Epoch is the epoch that an Acquire, a Create or a provisional claim starts. Otherwise it is
 	// the highest epoch seen.
 	Epoch int64
@@ -47,6 +49,13 @@ type Decision struct {
 // and is waiting for the API server to confirm that it still holds the Lease.
 func (d Decision) Pending() bool {
 	return !d.Announce && slices.Contains([]Reason{NotRead, Restarted, Stalled, Reclaiming}, d.Reason)
+}
+
+// Retracts reports whether the director stops announcing, and the active director must announce again. That one
+// may have missed the announcements that have taken its clients.
+func (d Decision) Retracts(previous Decision) bool {
+	withoutLease := previous.Anticipated || previous.Reason == Provisional
+	return withoutLease && !d.Announce
 }
 
 // Write is an operation on the group's Lease.
@@ -81,6 +90,7 @@ const (
 	HeldByOther        Reason = "HeldByOther"        // another director holds it
 	Expired            Reason = "Expired"            // taking another director's expired Lease
 	HolderDead         Reason = "HolderDead"         // taking the unexpired Lease of a dead node
+	HolderCutOff       Reason = "HolderCutOff"       // taking the unexpired Lease of a director that has lost the routers
 	Vacant             Reason = "Vacant"             // it has no holder
 	Handover           Reason = "Handover"           // the holder released it for this director
 	Absent             Reason = "Absent"             // it does not exist

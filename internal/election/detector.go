@@ -56,9 +56,12 @@ func (f failureDetector) holderDead() bool {
 // a renewal must be missing too. Without reference hosts (see NetworkProbe), this node may be the
 // one that is cut off. If this director is overloaded, the holder's node may be stalling too. And a
 // holder that answers ARP, and has renewed since it fell silent, is behind a firewall.
+//
+// A director whose routers have fallen silent waits for the expiry. It may be cut off together with other
+// hosts, and a slow API server could make the holder miss a renewal.
 func (f failureDetector) earlyTakeoverAt(overloaded bool) time.Time {
 	holder := f.reports.find(f.lease.Holder)
-	if !holder.dead() || f.holderLostAt().IsZero() {
+	if !holder.dead() || f.holderLostAt().IsZero() || f.network.Probe.Routers == RoutersSilent {
 		return time.Time{}
 	}
 	at := f.network.downSince(f.now, holder, f.holderLostAt())
@@ -142,11 +145,11 @@ func (v *View) suspect(d Decision) (node string, since time.Time) {
 		return "", since
 	case !v.Own.Provisional.ContestedSince.IsZero():
 		return v.Self.Node, v.Own.Provisional.ContestedSince
-	case d.Announce && !apiDown && v.PeerReports.any(PeerReport.live):
-		return "", since
+	case d.Announce && !apiDown:
+		// This node may be the one that is cut off, alone or with other hosts.
+		return v.unreachedCandidate()
 	case d.Announce:
-		// If gossip has lost all peers, this node may be isolated. Without the API server, any
-		// lost peer may be announcing too.
+		// Without the API server, any lost peer may be announcing too.
 		return v.detector().lastDead(v.ranking().candidates())
 	case apiDown && v.Self.Candidate && !v.PeerReports.any(PeerReport.visiblyClaims):
 		return v.detector().lastActive()
@@ -154,6 +157,9 @@ func (v *View) suspect(d Decision) (node string, since time.Time) {
 	replaced := apiDown && v.PeerReports.find(v.Lease.Holder).Liveness.Lost()
 	if at := v.detector().holderSuspectedAt(); !at.IsZero() && v.Self.Candidate && !replaced {
 		return v.Lease.Holder, at
+	}
+	if v.Self.Candidate && v.holderMayBeCutOff() {
+		return v.Lease.Holder, since
 	}
 	if at := v.Network.Silence.IsolatedSince; !at.IsZero() {
 		// Keep probing, to notice when the network is back.

@@ -20,6 +20,10 @@ type Restored struct {
 	Active bool
 }
 
+func (r Restored) own() Own {
+	return Own{Restored: r.Active, Rebooted: r == Restored{}, Epoch: r.Epoch}
+}
+
 // RoleChange reports that this director started or stopped announcing the group.
 type RoleChange struct {
 	At     time.Time
@@ -54,6 +58,9 @@ type Options struct {
 	OnDecision func(Decision)
 	// OnRole is called after OnDecision when the role changes. It must not block.
 	OnRole func(RoleChange)
+	// OnPeerReturn is called when an active director reaches a peer whose node it had lost. The director must then
+	// announce again. It must not block.
+	OnPeerReturn func()
 	// OnError is called for each failed request, such as a timeout or a denial by RBAC or a
 	// webhook. The election treats them all as an unavailable API server. A missing Lease and a
 	// conflict are not failures. Calls may be concurrent and come several times a second. It must
@@ -249,7 +256,7 @@ func (e *Elector) Start(ctx context.Context) (wait func()) {
 	running.Go(func() { w.run(ctx) })
 	e.stepper = stepper{Elector: e, tracker: tracker{
 		self: e.builder.self, duration: e.duration(), group: e.options.Name,
-		own: Own{Restored: e.options.Restored.Active, Epoch: e.options.Restored.Epoch},
+		own: e.options.Restored.own(),
 	}}
 	e.stepper.background = func(request func(context.Context) message) {
 		running.Go(func() { e.post(ctx, request(ctx)) })

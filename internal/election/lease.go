@@ -23,6 +23,9 @@ const (
 	// RequestedByAnnotation is the node that requests the Lease. The holder removes obsolete
 	// requests.
 	RequestedByAnnotation = "lvs-operator.io/requested-by"
+	// RoutersLostAnnotation is the holder's epoch while no router replies to it, and gossip does not reach a
+	// candidate. Earlier versions keep the annotation when they acquire the Lease, so the epoch limits it to one holder.
+	RoutersLostAnnotation = "lvs-operator.io/routers-lost"
 )
 
 // maxEpoch caps epochs from outside, so that a huge value cannot overflow the counter.
@@ -83,6 +86,7 @@ func (b leaseBuilder) build(d Decision, read *coordinationv1.Lease, now time.Tim
 	}
 	stamp := metav1.NewMicroTime(now)
 	object.Spec.RenewTime = &stamp
+	delete(object.Annotations, RoutersLostAnnotation)
 	switch d.Write {
 	case Create, Acquire:
 		object.Spec.HolderIdentity, object.Spec.AcquireTime = &b.self.Node, &stamp
@@ -94,6 +98,9 @@ func (b leaseBuilder) build(d Decision, read *coordinationv1.Lease, now time.Tim
 		object.Annotations[EpochAnnotation] = strconv.FormatInt(d.Epoch, 10)
 	case Renew:
 		object.Spec.LeaseDurationSeconds = seconds(duration)
+		if d.RoutersLost {
+			object.Annotations[RoutersLostAnnotation] = object.Annotations[EpochAnnotation]
+		}
 		if d.ClearRequest {
 			delete(object.Annotations, RequestedByAnnotation)
 		}

@@ -1,6 +1,7 @@
 package election
 
 import (
+	"strconv"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -21,6 +22,8 @@ type Lease struct {
 	Duration time.Duration
 	// Successor and RequestedBy are the values of SuccessorAnnotation and RequestedByAnnotation.
 	Successor, RequestedBy string
+	// RoutersLost is true if RoutersLostAnnotation applies to this holder.
+	RoutersLost bool
 	// ChangedAt is when this director saw the last renewal or change of holder. It is by the local
 	// clock, since clocks of different nodes are never compared.
 	ChangedAt time.Time
@@ -98,6 +101,7 @@ func (c *leaseCache) store(now time.Time, object *coordinationv1.Lease) {
 		Known: true, Stale: c.lease.Stale, Exists: true, ChangedAt: changedAt,
 		Holder: r.holder, Instance: r.instance, Epoch: r.epoch, Duration: r.duration, Successor: r.successor,
 		RequestedBy: object.Annotations[RequestedByAnnotation],
+		RoutersLost: object.Annotations[RoutersLostAnnotation] == strconv.FormatInt(r.epoch, 10),
 	}
 }
 

@@ -36,6 +36,7 @@ type NetworkProbe struct {
 	HostsProbed, HostsReplied int
 	// SilentPeers are the directors among them that did not reply, although another host did.
 	SilentPeers NodeSet
+	Routers     Routers
 }
 
 // isolated reports whether nothing replied, which means that this node has lost the network.
@@ -70,6 +71,9 @@ type Silence struct {
 	VIPSince time.Time
 	// IsolatedSince is the start of the first probe in which nothing replied.
 	IsolatedSince time.Time
+	// RoutersSince is the start of the first probe in which no router replied, and RouterReachedSince the
+	// end of the first one in which a router did.
+	RoutersSince, RouterReachedSince time.Time
 }
 
 // record adds a result and reports whether it was used. A probe that started before the process last
@@ -94,6 +98,8 @@ func (n *Network) record(p NetworkProbe, pausedAt time.Time) bool {
 	trackSince(&s.NodeSince, p.nodeDown(), p.End)
 	trackSince(&s.VIPSince, !p.VIPReplied, p.Start)
 	trackSince(&s.IsolatedSince, p.isolated(), p.Start)
+	trackSince(&s.RoutersSince, p.Routers.missing(), p.Start)
+	trackSince(&s.RouterReachedSince, p.Routers == RouterReplied, p.End)
 	n.Probe = p
 	return true
 }

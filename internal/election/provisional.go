@@ -43,6 +43,8 @@ func (v *View) withProvisional(d Decision) Decision {
 		return v.continueProvisional(d)
 	case !v.Self.Candidate || v.Self.Terminating || !v.Contact.unreachable() || v.PeerReports.any(PeerReport.claims):
 		return d
+	case !v.apiFailing():
+		return d // The last failure dates from before a stall, and a claim would end with the next decision.
 	}
 	switch at := v.provisionalAt(); {
 	case at.IsZero():

@@ -29,6 +29,8 @@ type l2Network struct {
 	noGateway bool
 	// deadReferences counts further reference hosts, which have stopped answering.
 	deadReferences int
+	// neighbors are further hosts, for a simulation with sides.
+	neighbors []*neighbor
 	// gossipCuts holds pairs that cannot exchange gossip, and linkCuts pairs that cannot exchange
 	// any frame.
 	gossipCuts, linkCuts map[[2]string]bool
@@ -59,20 +61,29 @@ type host struct {
 	// pausedAt and resumedAt delimit the last stall of the process.
 	pausedAt, resumedAt time.Time
 	records             map[*node]*record
+	// side is the part of a divided network, and known holds the reference hosts by name.
+	side  int
+	known map[string]bool
+	// losesProbes drops the probes between this director and the others.
+	losesProbes bool
+	retractions int
 }
 
 // record is the last gossip message from a peer.
 type record struct {
-	at, dead time.Time
-	limit    time.Duration
-	peer     Peer
-	api      bool
-	claims   []Claim
+	at, dead    time.Time
+	limit       time.Duration
+	peer        Peer
+	api         bool
+	claims      []Claim
+	retractions int
 }
 
 // reset initializes the state for a new process.
 func (l *host) reset() {
 	l.down, l.records, l.pausedAt, l.resumedAt = false, map[*node]*record{}, time.Time{}, time.Time{}
+	l.known = map[string]bool{}
+	l.retractions = 0
 }
 
 // enableGossip starts gossip in a new world.
@@ -80,12 +91,13 @@ func (w *world) enableGossip() {
 	w.network.gossipEnabled = true
 	for _, n := range w.nodes {
 		n.sendGossip(n.starts)
+		n.learnReferences(n.starts)
 	}
 }
 
 // linked reports whether two directors can exchange frames.
 func (w *world) linked(a, b *node) bool {
-	return !a.host.unplugged && !b.host.unplugged && !w.network.linkCuts[pair(a, b)]
+	return a.host.side == b.host.side && !a.host.unplugged && !b.host.unplugged && !w.network.linkCuts[pair(a, b)]
 }
 
 // sendGossip sends the process's state to all peers periodically.
@@ -93,19 +105,30 @@ func (n *node) sendGossip(start int) {
 	w := n.w
 	n.inProcess(start, func() {
 		for _, m := range w.nodes {
-			if m == n || !w.linked(n, m) || w.network.blocked || w.network.gossipCuts[pair(n, m)] || w.rand.Float64() < w.network.loss {
+			if m == n || n.peersUnknown || m.peersUnknown || !w.linked(n, m) || w.network.blocked || w.network.gossipCuts[pair(n, m)] || w.rand.Float64() < w.network.loss {
 				continue
 			}
 			sent, listener := n.record(), m.starts
 			w.after(time.Millisecond+time.Duration(w.rand.IntN(10))*time.Millisecond, func() {
 				m.inProcess(listener, func() {
 					sent.at = w.now
-					m.host.records[n] = sent
+					m.receive(n, sent)
 				})
 			})
 		}
 		w.after(gossipInterval, func() { n.sendGossip(start) })
 	})
+}
+
+// receive stores a peer's message. After a retraction, the active director announces again.
+func (n *node) receive(from *node, message *record) {
+	before := n.host.records[from]
+	n.host.records[from] = message
+	if message.retractions > 0 && (before == nil || before.retractions != message.retractions) {
+		for _, p := range n.parts {
+			p.startAnnouncing(n.starts)
+		}
+	}
 }
 
 func (n *node) record() *record {
@@ -115,6 +138,7 @@ func (n *node) record() *record {
 			Priority: n.priority, Excluded: n.excluded && !n.undamped,
 		},
 	}}
+	r.retractions = n.host.retractions
 	for _, p := range n.parts {
 		r.claims = append(r.claims, p.tracker.claim)
 		r.api = r.api && p.tracker.contact.Reachable()
@@ -140,7 +164,7 @@ func (n *node) crashNode() {
 // receiveGossip passes the peers' reports to the tracker.
 func (p *participant) receiveGossip() {
 	w := p.w
-	if !w.network.gossipEnabled {
+	if !w.network.gossipEnabled || p.peersUnknown {
 		return
 	}
 	var reports []PeerReport
@@ -208,18 +232,21 @@ func (p *participant) fillReplies(s *NetworkProbe) {
 	s.HostsProbed = w.network.deadReferences
 	if !w.network.noGateway {
 		s.HostsProbed++
+		s.Routers = RoutersSilent
 		if !p.host.unplugged {
 			s.HostsReplied++
+			s.Routers = RouterReplied
 		}
 	}
+	p.probeNeighbors(s)
 	for i, m := range w.nodes {
 		if m == p.node {
 			continue
 		}
-		reachable := !m.host.down && w.linked(p.node, m)
+		reachable := !m.host.down && w.linked(p.node, m) && !m.host.losesProbes && !p.host.losesProbes
 		if m.name == s.Node {
 			s.NodeReplied = reachable
-		} else {
+		} else if p.knows(m.name) {
 			s.HostsProbed++
 			if reachable {
 				s.HostsReplied++

@@ -28,6 +28,8 @@ type node struct {
 	// that.
 	died      time.Time
 	candidate bool
+	// peersUnknown keeps the process from gossip too, which needs their addresses and keys.
+	peersUnknown bool
 	// inbox holds the events that arrive during a stall.
 	inbox []func()
 	// parts has one entry for each group.
@@ -36,10 +38,14 @@ type node struct {
 }
 
 func (n *node) start() {
-	n.starts++
-	if n.starts == 1 || n.terminating || n.w.rand.IntN(2) == 0 {
+	if n.starts == 0 || n.terminating || n.w.rand.IntN(2) == 0 {
 		n.pod++
 	}
+	n.startInSamePod()
+}
+
+func (n *node) startInSamePod() {
+	n.starts++
 	n.running, n.paused, n.terminating, n.unfit, n.inbox = true, false, false, false, nil
 	n.host.reset()
 	for _, p := range n.parts {
@@ -47,6 +53,7 @@ func (n *node) start() {
 	}
 	if n.w.network.gossipEnabled {
 		n.sendGossip(n.starts)
+		n.learnReferences(n.starts)
 	}
 }
 
@@ -66,14 +73,14 @@ func (n *node) impair(impaired bool) {
 // maxPropagation is the longest delay until a change reaches the directors through the API server.
 const maxPropagation = 2 * time.Second
 
-// staleFor is how long the API server lists a dead process as live.
+// staleFor is the default for how long the API server lists a dead process as live.
 const staleFor = 5 * time.Second
 
 // peers returns the other directors as the API server lists them.
 func (n *node) peers() []Peer {
 	var peers []Peer
 	for _, m := range n.w.nodes {
-		if m != n && (m.running && !m.terminating || n.w.now.Sub(m.died) < staleFor) {
+		if m != n && (m.running && !m.terminating || n.w.now.Sub(m.died) < n.w.staleFor) {
 			peers = append(peers, Peer{
 				Node: m.name, Candidacy: Candidacy{
 					Candidate: m.candidate && !m.unfit, Impaired: m.reportedImpaired, Cordoned: m.cordoned, Priority: m.priority, Excluded: m.excluded,

@@ -54,7 +54,8 @@ type world struct {
 	refuses      bool
 	network      l2Network
 	// setting is the pool's LeaseDuration.
-	setting time.Duration
+	setting  time.Duration
+	staleFor time.Duration
 }
 
 // group is one election: a Lease and its participants.
@@ -103,7 +104,7 @@ func newWorld(seed uint64, nodes, groups int) *world {
 
 // newFastWorld returns a world with the given maximum latency.
 func newFastWorld(seed uint64, nodes, groups int, maxLatency time.Duration) *world {
-	w := &world{now: testStart, rand: rand.New(rand.NewPCG(seed, 1)), maxLatency: maxLatency}
+	w := &world{now: testStart, rand: rand.New(rand.NewPCG(seed, 1)), maxLatency: maxLatency, staleFor: staleFor}
 	for i := range groups {
 		w.groups = append(w.groups, &group{
 			w: w, name: LeaseName("pool", i), epochs: map[int64]string{}, writes: map[string]int{}, reads: map[string]int{},
@@ -238,7 +239,7 @@ func (p *participant) start() {
 	p.decision = Decision{}
 	p.tracker = &tracker{
 		self: Self{Node: p.name, Instance: p.name + strconv.Itoa(p.pod)}, duration: p.setting, group: p.group.name,
-		own: Own{Restored: p.restored.Active, Epoch: p.restored.Epoch},
+		own: p.restored.own(),
 	}
 	p.tick(p.starts)
 	p.read()
@@ -259,6 +260,7 @@ func (p *participant) startAnnouncing(start int) {
 // drains its sockets when it resumes.
 func (p *participant) sendAnnouncement() {
 	w := p.w
+	w.network.hears(p)
 	for _, q := range p.group.parts {
 		start := q.starts
 		if q == p || q.dropsAnnouncements || !w.linked(p.node, q.node) {
@@ -290,7 +292,7 @@ func (p *participant) decide() {
 			Candidate: p.candidate && !p.unfit, Impaired: p.impaired, Cordoned: p.cordoned, Priority: p.priority,
 			Excluded: p.excluded,
 		},
-		local: Local{Unfit: p.unfit}, peers: p.knownPeers(), terminating: p.terminating,
+		local: Local{Unfit: p.unfit, PeersUnknown: p.peersUnknown}, peers: p.knownPeers(), terminating: p.terminating,
 	})
 	p.receiveGossip()
 	if p.undamped {
@@ -300,9 +302,14 @@ func (p *participant) decide() {
 	p.probeNetwork(d)
 	p.probeProcess(d.ProbeProcess)
 	begins := d.Announce && !p.decision.Announce
+	if d.Retracts(p.decision) {
+		p.host.retractions++
+	}
 	p.decision = d
 	if begins {
 		p.activations++
+	}
+	if p.tracker.missed.takeReturned() || begins {
 		p.startAnnouncing(p.starts)
 	}
 	p.restored = Restored{Epoch: p.tracker.own.Epoch, Active: d.Announce && !d.Anticipated}
@@ -317,6 +324,9 @@ func (p *participant) decide() {
 
 // knownPeers returns the director's peer list, which does not change while it is disconnected.
 func (p *participant) knownPeers() []Peer {
+	if p.peersUnknown {
+		return nil
+	}
 	if p.disconnected {
 		return p.tracker.peers
 	}

@@ -24,6 +24,7 @@ type tracker struct {
 
 	// claim is the Claim for the latest decision.
 	claim    Claim
+	missed   missedPeers
 	sent     sentWrite
 	acquired acquisition
 }
@@ -80,6 +81,7 @@ func (t *tracker) decide(now time.Time) Decision {
 	d.Anticipated = v.anticipates(d)
 	own.Anticipating = d.Anticipated
 	d.Announce = d.Announce || d.Anticipated
+	t.missed.update(&v, d.Announce)
 	return d
 }
 
@@ -191,6 +193,7 @@ func (t *tracker) onEvent(now time.Time, object *coordinationv1.Lease, deleted b
 // beginWrite must be called just before the decision's write is sent.
 func (t *tracker) beginWrite(now time.Time, d Decision) {
 	t.sent = sentWrite{d, now, t.duration}
+	t.own.Rebooted = t.own.Rebooted && d.Write == Request
 	if d.Write == Renew {
 		t.own.Renewal.recordAttempt(now, t.duration)
 	}

@@ -62,6 +62,8 @@ type Local struct {
 	Rack, ActiveRack string
 	// Held is the number of the pool's Leases that the director holds.
 	Held int
+	// PeersUnknown means that neither the API server nor the checkpoint has listed the peers yet.
+	PeersUnknown bool
 	// Rebalance means that Distribution.GroupToRequest chose this group.
 	Rebalance bool
 }
@@ -98,6 +100,8 @@ type Own struct {
 	Anticipating bool
 	// Restored means that the checkpoint names this node as active, and no Lease was seen since.
 	Restored bool
+	// Rebooted means that the process has started without a checkpoint, and has not tried to hold the Lease since.
+	Rebooted bool
 	// Epoch is the highest epoch of any Lease, checkpoint or own provisional claim.
 	Epoch int64
 	// PeerEpoch is the highest epoch that a peer has claimed by gossip.

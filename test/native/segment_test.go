@@ -22,6 +22,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
 )
 
+// nodesPerSegment includes the worker, which comes last.
+const nodesPerSegment = 4
+
 // layout describes a segment. The zero value has two directors with the defaults, a gateway and one VIP.
 type layout struct {
 	version         version
@@ -114,7 +117,6 @@ func (s *segment) addHosts(t *testing.T, r *rigtest.Rig) {
 	}
 	rigtest.Must(t, network.Add(t.Context(), router))
 	s.capture = newCapture(t, s.name, syscall.ETH_P_ARP)
-	const nodesPerSegment = 4
 	host := func(i int) network.Host { return s.attach(network.Director(1+nodesPerSegment*s.number+i), 10+i) }
 	for i := range cmp.Or(s.directors, 2) {
 		node := r.AddNode(t, host(i), map[string]string{"pool": s.name})

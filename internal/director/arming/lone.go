@@ -10,6 +10,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
+// othersLease lists the reasons that imply another holder.
+var othersLease = []election.Reason{election.HeldByOther, election.Expired, election.HolderDead, election.HolderCutOff}
+
 // loneGroups are the groups for which the kernel must and must not answer every request. For all
 // others, the setting of the previous process stays.
 type loneGroups struct {
@@ -22,8 +25,7 @@ func loneGroupsOf(view *state.View, set peers.Set) (groups loneGroups) {
 	hasPeer := len(set.Electorate()) > 0
 	forwards := view.Host.Err == nil && view.Primary().Name != ""
 	for number, g := range view.Groups {
-		reason := g.Decision.Reason
-		heldByOther := reason == election.HeldByOther || reason == election.Expired || reason == election.HolderDead
+		heldByOther := slices.Contains(othersLease, g.Decision.Reason)
 		switch {
 		case hasPeer, heldByOther:
 			groups.off = groups.off.With(number)

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -44,6 +45,8 @@ type Config struct {
 	Plans func() iter.Seq2[uint64, plan.Desired]
 	// Workers returns the addresses of the nodes outside the pool, which can be reference hosts too. It may be nil.
 	Workers func() []netip.Addr
+	// Routers returns the routers among the node's next hops on the link. It may be nil.
+	Routers func() []netip.Addr
 	// Ping is ping.Probe, or nil.
 	Ping func(ctx context.Context, index int, targets []netip.Addr) map[netip.Addr]bool
 	// Report passes a result to a group's elector.
@@ -156,33 +159,33 @@ func (p *Prober) probeAndReport(ctx context.Context, network Network, node strin
 }
 
 // probe probes a node, the reference hosts and one VIP of each affected group, and returns the
-// results by group. All groups that the node holds are affected, because their electors notice
-// its death one after another.
+// results by group.
 func (p *Prober) probe(ctx context.Context, network Network, node string) (map[int]election.NetworkProbe, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	peer := p.env.Peers().ByNode(node)
 	addresses, remoteReplied := p.reach(ctx, peer)
 	references := p.responsiveReferences(addresses)
-	targets, vips := slices.Concat(addresses, references), map[int]netip.Addr{}
-	for number, g := range p.env.View().Groups {
-		if g.Decision.Probe != node && g.Holder != node {
-			continue
-		}
-		vips[number] = p.cfg.Representative(number)
-		if vips[number].IsValid() {
-			targets = append(targets, vips[number])
+	routers := p.routers()
+	vips := p.affectedVIPs(node)
+	targets := slices.Concat(addresses, references)
+	for _, addr := range slices.AppendSeq(addressesOf(routers), maps.Values(vips)) {
+		if addr.IsValid() && !slices.Contains(targets, addr) {
+			targets = append(targets, addr)
 		}
 	}
 	if len(targets) == 0 {
 		return nil, nil
 	}
-	found, proof, err := p.exchange(ctx, network, peer, targets, references)
+	found, proof, err := p.exchange(ctx, network, peer, targets, references, addressesOf(routers))
 	if err != nil {
 		return nil, err
 	}
 	p.recordAnswers(found)
 	silentPeers := p.silentPeers(found, references)
+	if proof.spared && countAnswered(found, addresses) > 0 {
+		routers = nil
+	}
 	proxied := p.discardProxyAnswers(found, node, proof.unresponsive)
 	if proxied {
 		references = proof.witnesses
@@ -197,21 +200,34 @@ func (p *Prober) probe(ctx context.Context, network Network, node string) (map[i
 			Node: node, Start: p.env.Clock.FromBoot(found.Begun), End: p.env.Clock.FromBoot(found.Ended),
 			NodeReplied: countAnswered(found, addresses) > 0 || remoteReplied.Load(), VIPReplied: set.AnyRunning(found.Answers[vip], includeLost),
 			HostsProbed: len(references), HostsReplied: countAnswered(found, references), Proxied: proxied, SilentPeers: silentPeers,
+			Routers: assessRouters(routers, found),
 		}
 	}
 	return results, nil
 }
 
+// affectedVIPs returns a VIP or the zero Addr for each group that needs the result of a probe. That includes all
+// groups that the node holds, because their electors notice its death one after another.
+func (p *Prober) affectedVIPs(node string) map[int]netip.Addr {
+	vips := map[int]netip.Addr{}
+	for number, g := range p.env.View().Groups {
+		if g.Decision.Probe == node || g.Holder == node {
+			vips[number] = p.cfg.Representative(number)
+		}
+	}
+	return vips
+}
+
 // exchange sends the requests of a probe. Answers above ARP are not queued during a pause of this process, so a
 // probe that needs them must be free of pauses.
 func (p *Prober) exchange(
-	ctx context.Context, network Network, peer peers.Peer, targets, references []netip.Addr,
+	ctx context.Context, network Network, peer peers.Peer, targets, references, routers []netip.Addr,
 ) (neighbor.Result, proof, error) {
 	m, _ := p.env.Peers().Gossip.Member(peer.Node)
-	suspicion := neighbor.Suspicion{Suspect: peer.Addresses(), References: references, Timeout: m.State.ProbeTime()}
+	suspicion := neighbor.Suspicion{Suspect: peer.Addresses(), References: references, Routers: routers, Timeout: m.State.ProbeTime()}
 	if m.Suspected().Is(liveness.Overdue, liveness.Silent) && !peer.OtherRack {
 		found, err := network.Confirm(ctx, targets, suspicion)
-		return found, proof{}, err
+		return found, proof{spared: true}, err
 	}
 	awaitProof := p.demandProof(ctx, peer, references)
 	// Heavy loss also makes gossip declare a holder dead, for moments.

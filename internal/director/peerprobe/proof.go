@@ -68,6 +68,8 @@ type proof struct {
 	unresponsive bool
 	// witnesses are the reference hosts that have answered meanwhile.
 	witnesses []netip.Addr
+	// spared means that other hosts were probed only if the peer did not answer at once.
+	spared bool
 }
 
 // demandProof probes a peer above ARP, until ctx ends. Call the result after an ARP probe.
@@ -83,7 +85,7 @@ func (p *Prober) demandProof(ctx context.Context, peer peers.Peer, references []
 		witnesses := slices.DeleteFunc(slices.Clone(references), func(host netip.Addr) bool { return !replied[host] })
 		cutOff := len(witnesses) == 0 && slices.ContainsFunc(references, p.isProven)
 		alive := connected.Load() || replied[peer.Address] || replied[peer.IPv6Address]
-		return proof{!alive && !cutOff, witnesses}
+		return proof{unresponsive: !alive && !cutOff, witnesses: witnesses}
 	}
 }
 

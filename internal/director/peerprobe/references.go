@@ -31,7 +31,8 @@ const (
 
 // reference is a host on the link whose answer shows that this director is not isolated.
 type reference struct {
-	addr netip.Addr
+	addr     netip.Addr
+	isRouter bool
 	// answeredAt is zero if the host has never answered.
 	answeredAt time.Time
 }
@@ -69,6 +70,7 @@ func (p *Prober) recordAnswers(found neighbor.Result) {
 
 // setReferences replaces the reference hosts. A host that stays keeps its last answer.
 func (p *Prober) setReferences(hosts []netip.Addr) {
+	routers := p.configuredRouters()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	next := make([]reference, len(hosts))
@@ -77,6 +79,7 @@ func (p *Prober) setReferences(hosts []netip.Addr) {
 		if j := slices.IndexFunc(p.references, func(r reference) bool { return r.addr == addr }); j >= 0 {
 			next[i] = p.references[j]
 		}
+		next[i].isRouter = slices.Contains(routers, addr)
 	}
 	p.references = next
 }
@@ -127,7 +130,10 @@ func (p *Prober) candidates() []netip.Addr {
 	if p.cfg.Workers != nil {
 		workers = spread(slices.DeleteFunc(onLink(p.cfg.Workers()), p.env.IsVIP), maxWorkers)
 	}
-	kinds := [][]netip.Addr{onLink(view.Host.Facts.Gateways), onLink(directors), onLink(realServers(p.cfg.Plans(), own)), workers}
+	// Most next hops are nodes.
+	routers := p.configuredRouters()
+	otherHops := slices.DeleteFunc(slices.Clone(view.Host.Facts.Gateways), func(hop netip.Addr) bool { return slices.Contains(routers, hop) })
+	kinds := [][]netip.Addr{onLink(slices.Concat(routers, otherHops)), onLink(directors), onLink(realServers(p.cfg.Plans(), own)), workers}
 	for i := range maxCandidates {
 		for _, kind := range kinds {
 			if i < len(kind) && !slices.Contains(hosts, kind[i]) {
@@ -136,6 +142,13 @@ func (p *Prober) candidates() []netip.Addr {
 		}
 	}
 	return hosts
+}
+
+func (p *Prober) configuredRouters() []netip.Addr {
+	if p.cfg.Routers == nil {
+		return nil
+	}
+	return p.cfg.Routers()
 }
 
 // spread picks addresses that are far apart, because adjacent ones often share a rack.

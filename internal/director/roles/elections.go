@@ -60,6 +60,8 @@ type Config struct {
 	SetLeader func(group int, leader bool)
 	// RequestProbe is called while a decision needs an ARP probe.
 	RequestProbe func()
+	// Repeat restarts the announcements after a partition.
+	Repeat func()
 	// Persist is called when the result of Checkpoint may have changed.
 	Persist      func()
 	OnTransition func(Transition)
@@ -125,11 +127,14 @@ func New(env *state.Env, cfg Config) *Elections {
 			Now:           env.Clock.Now,
 			OnDecision:    func(d election.Decision) { e.decide(number, d) },
 			OnRole:        func(change election.RoleChange) { e.recordTransition(number, change) },
+			OnPeerReturn:  cfg.Repeat,
 			ProcessExists: cfg.Gossip.ProcessExists,
 			OnError: func(err error) {
 				env.RetryLog.Error("Lease request failed", "pool", view.Pool.Name, "group", number, "error", err)
 			},
 		}))
+		// The first decision can precede the first call of SetCandidacy.
+		e.electors[number].SetCandidacy(election.Candidacy{}, election.Local{PeersUnknown: true})
 	}
 	return e
 }
@@ -215,7 +220,7 @@ func (e *Elections) decide(number int, d election.Decision) {
 	if withoutLease && d.Confirmed {
 		e.env.Log.Info("Acquired the Lease after announcing", "group", number, "after", time.Since(next.Since))
 	}
-	if withoutLease && !d.Announce {
+	if d.Retracts(current.Decision) {
 		e.cfg.Gossip.Publish(func(s *gossip.State) { s.Retractions++ })
 	}
 	if reachable := e.electors[0].APIReachable(); d.Claim != current.Decision.Claim || reachable != e.reachable {

@@ -84,6 +84,7 @@ func (e *Elections) SetCandidacy(own election.Candidacy, impairments Impairments
 			Rack:          self.Rack,
 			ActiveRack:    self.Rack,
 			Held:          spread.Held(e.env.Node),
+			PeersUnknown:  !set.Known,
 			Rebalance:     rebalance && requested == number,
 		}
 		if holder := view.Groups[number].LastHolder; holder != e.env.Node {

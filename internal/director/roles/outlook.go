@@ -21,14 +21,20 @@ type Prospect struct {
 	NoReference bool
 	// OnlyARP means that the holder has answered neither ICMP nor TCP.
 	OnlyARP bool
+	// RoutersSilent means that the routers on the link have stopped answering.
+	RoutersSilent bool
 }
 
-func (p Prospect) lacksAnything() bool { return p.Unheard || p.NoReference || p.OnlyARP }
+func (p Prospect) lacksAnything() bool {
+	return p.Unheard || p.NoReference || p.OnlyARP || p.RoutersSilent
+}
 
 // Outlook tracks whether this director could replace a dead holder before its Lease expires. It is safe for concurrent use.
 type Outlook struct {
 	// Evidence is peerprobe.Prober.Evidence.
 	Evidence func(node string) (hasReference, proven bool)
+	// RoutersSilent is peerprobe.Prober.RoutersSilent. It may be nil.
+	RoutersSilent func() bool
 
 	mu               sync.Mutex
 	current, pending Prospect
@@ -69,6 +75,7 @@ func (o *Outlook) assess(view *state.View, members gossip.View) (p Prospect) {
 		claims := slices.ContainsFunc(m.DirectClaims, func(c gossip.Claim) bool { return c.Group == number && c.Epoch == g.Epoch })
 		hasReference, proven := o.Evidence(g.Holder)
 		p = Prospect{Holder: g.Holder, Unheard: !claims || !m.Liveness.Heard(), NoReference: !hasReference, OnlyARP: !proven}
+		p.RoutersSilent = o.RoutersSilent != nil && o.RoutersSilent()
 	}
 	return p
 }

@@ -25,6 +25,8 @@ type Suspicion struct {
 	Suspect []netip.Addr
 	// References are other hosts. They are probed only while the suspect is silent.
 	References []netip.Addr
+	// Routers are like References. They have at least 100 ms until one of them has replied, because routers answer slowly.
+	Routers []netip.Addr
 	// Timeout is how long the suspect has to reply. References have at least 100 ms, until one has replied.
 	Timeout time.Duration
 }
@@ -34,7 +36,8 @@ type Suspicion struct {
 // alone. The caller must distrust a result that spans a pause and has no reply.
 func (p *Prober) Confirm(ctx context.Context, targets []netip.Addr, suspicion Suspicion) (Result, error) {
 	suspicion.Suspect = ethernet.NormalizeAll(suspicion.Suspect)
-	suspicion.References = ethernet.NormalizeAll(suspicion.References)
+	suspicion.Routers = ethernet.NormalizeAll(suspicion.Routers)
+	suspicion.References = slices.Concat(ethernet.NormalizeAll(suspicion.References), suspicion.Routers)
 	found, err := p.probe(ctx, targets, func(ctx context.Context, s *session, targets []netip.Addr) (Result, error) {
 		return p.confirm(ctx, s, targets, suspicion)
 	})
@@ -75,7 +78,11 @@ func (s Suspicion) endOf(step int, begun, now time.Duration) time.Duration {
 
 func (s Suspicion) awaitsReference(targets []netip.Addr, found Result) bool {
 	probed := slices.ContainsFunc(s.References, func(host netip.Addr) bool { return slices.Contains(targets, host) })
-	return probed && len(found.Answers) == 0 && found.Ended < found.Begun+probeTimeout
+	answered := func(target netip.Addr) bool { return len(found.Answers[target]) > 0 }
+	lacksAny := probed && len(found.Answers) == 0
+	lacksRouter := len(s.Routers) > 0 && !slices.ContainsFunc(s.Routers, answered) && !slices.ContainsFunc(s.Suspect, answered)
+	lacksReply := lacksAny || lacksRouter
+	return lacksReply && found.Ended < found.Begun+probeTimeout
 }
 
 // requests returns the targets of one step. Repetitions come last, because a switch may limit the rate.

@@ -53,3 +53,22 @@ func TestConfirm(t *testing.T) {
 		})
 	}
 }
+
+func TestConfirmWaitsForASlowRouter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		suspect, worker, router := vip4b, vip4, router4
+		f := newFixture(t)
+		f.reply = func(frame []byte) []byte {
+			if request, _ := ethernet.DecodeARP(frame); request.TargetIP != worker {
+				return nil
+			}
+			return ethernet.ARP{Op: ethernet.ARPReply, Source: peer, Destination: ownMAC, SenderMAC: peer, SenderIP: worker, TargetIP: own4}.Encode()
+		}
+		start, targets := time.Now(), []netip.Addr{suspect, worker, router}
+		suspicion := Suspicion{Suspect: targets[:1], References: targets[1:2], Routers: targets[2:], Timeout: 10 * time.Millisecond}
+		found, err := f.Confirm(t.Context(), targets, suspicion)
+		if took := time.Since(start); took != probeTimeout || !found.Answered(worker, peer) || err != nil {
+			t.Errorf("the probe took %s, want %s: %+v, %v", took, probeTimeout, found, err)
+		}
+	})
+}

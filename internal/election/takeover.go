@@ -1,0 +1,91 @@
+package election
+
+import (
+	"slices"
+	"time"
+)
+
+// rebootTimeout is how long a rebooted holder waits to become a candidate. It then resumes anyway, because a
+// director needs the Lease to report why it cannot forward.
+const rebootTimeout = 15 * time.Second
+
+// anticipates reports whether the director announces before its write has taken a dead holder's Lease.
+// Only the first in rank does, because the others write at least rankDelay later. It continues through
+// conflicts and failed requests, for as long as the holder stays dead and no peer takes over.
+func (v *View) anticipates(d Decision) bool {
+	if d.Announce || !v.Self.Candidate || v.Self.Terminating {
+		return false
+	}
+	at := v.detector().earlyTakeoverAt(v.overloaded())
+	if at.IsZero() || v.Now.Before(at) || v.overtaken() {
+		return false
+	}
+	ranksFirst := d.Reason == HolderDead && v.takeoverDelay() == 0
+	return v.Own.Anticipating || ranksFirst
+}
+
+// overtaken reports whether a peer has taken over from a dead holder. Two standbys that miss each other's replies
+// both rank first, and both announce without a claim. Only the lower rank yields to that.
+func (v *View) overtaken() bool {
+	if v.PeerReports.any(PeerReport.claims) {
+		return true
+	}
+	ranking := v.ranking()
+	rivals := slices.DeleteFunc(ranking.candidates(), func(p Peer) bool { return !v.PeerReports.find(p.Node).canTakeOver() })
+	outranksRivals := len(rivals) > 0 && !slices.ContainsFunc(rivals, ranking.outranksSelf)
+	return v.PeerAnnouncedAt.After(v.detector().holderLostAt()) && !outranksRivals
+}
+
+// rebootWait returns until when a process without a checkpoint leaves its node's Lease alone, or zero. A peer may
+// have taken over without the API server. This director must hear that peer, and must not displace it before it can forward.
+func (v *View) rebootWait() time.Time {
+	deadline := v.Own.Stalls.StartedAt.Add(rebootTimeout)
+	alone := !v.Self.PeersUnknown && len(v.Peers) == 0
+	switch {
+	case !v.Own.Rebooted, alone, !v.Now.Before(deadline):
+		return time.Time{}
+	case !v.Self.Candidate || v.Self.PeersUnknown:
+		return deadline
+	default:
+		return v.PeerReports.startupWait(v.Now, v.Own.CandidateSince)
+	}
+}
+
+func (v *View) decideRebooted() Decision {
+	if v.Self.Terminating {
+		return Decision{Reason: Leaving}
+	}
+	return Decision{Reason: Restarted, NextAt: v.rebootWait()}
+}
+
+// missedPeers are those whose nodes did not answer while this director was active. A partition may have kept its
+// announcements from the hosts beside them, or they may have made their own.
+type missedPeers struct {
+	nodes    []string
+	returned bool
+}
+
+func (m *missedPeers) update(v *View, announces bool) {
+	if !announces {
+		*m = missedPeers{}
+		return
+	}
+	heard := func(node string) bool {
+		r := v.PeerReports.find(node)
+		return r.live() && !r.Liveness.Lost()
+	}
+	p := v.Network.Probe
+	missed := p.Node != v.Self.Node && !p.NodeReplied && v.Network.current(v.Now) && !heard(p.Node)
+	if missed && !slices.Contains(m.nodes, p.Node) {
+		m.nodes = append(m.nodes, p.Node)
+	}
+	m.returned = m.returned || slices.ContainsFunc(m.nodes, heard)
+	m.nodes = slices.DeleteFunc(m.nodes, heard)
+}
+
+// takeReturned reports whether one of them has returned since the last call.
+func (m *missedPeers) takeReturned() bool {
+	returned := m.returned
+	m.returned = false
+	return returned
+}
