@@ -106,6 +106,7 @@ linters:
             - github.com/lvs-operator/lvs-operator/internal/health
             - github.com/lvs-operator/lvs-operator/internal/netstate
             - github.com/lvs-operator/lvs-operator/internal/plan
+            - github.com/lvs-operator/lvs-operator/internal/telemetry
         ipam:
           files: ["**/internal/ipam/*.go", "!$test"]
           list-mode: strict

@@ -46,14 +46,12 @@ func (p pool) addDirectorNode(t *testing.T, host network.Host) *rigtest.Node {
 }
 
 // addIPv6Director adds a director whose only IPv4 address is the one that leads to the rig's API server.
-func (p pool) addIPv6Director(t *testing.T) *rigtest.Node {
+func (p pool) addIPv6Director(t *testing.T) {
 	t.Helper()
 	host := network.Director(len(p.Directors) + 1)
 	host.Addresses = host.Addresses[1:]
 	host.Setup = []string{"route add default via fd00:11::1"}
-	node := p.addDirectorNode(t, host)
-	node.Director.Start(t)
-	return node
+	p.addDirectorNode(t, host).Director.Start(t)
 }
 
 // newIPv6Pair starts two IPv6-only directors that serve webVIP6.

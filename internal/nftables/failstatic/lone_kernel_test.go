@@ -165,7 +165,7 @@ func (l loneLab) startAnnouncer(t *testing.T) *announce.Announcer {
 	go func() { done <- announcer.Run(ctx) }()
 	t.Cleanup(func() {
 		stop()
-		<-done
+		l.must(<-done)
 	})
 	announcement := ethernet.Gratuitous(l.directorMAC(), l.vip)[0]
 	if !l.receives(func(frame []byte) bool { return bytes.Equal(frame, announcement) }) {

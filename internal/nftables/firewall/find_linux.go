@@ -232,27 +232,34 @@ func (w walk) chain(ctx context.Context, name string, depth int) (decision, erro
 		if verdict == nil {
 			continue
 		}
-		switch verdict.Kind {
-		case expr.VerdictDrop:
-			if !e.assumed {
-				return decision{dropped, name, i + 1}, nil
-			}
-		case expr.VerdictReturn:
-			return decision{}, nil
-		case expr.VerdictJump, expr.VerdictGoto:
-			got, err := w.chain(ctx, verdict.Chain, depth+1)
-			if e.assumed && got.outcome == dropped {
-				continue
-			}
-			if err != nil || got.outcome != undecided || verdict.Kind == expr.VerdictGoto {
-				return got, err
-			}
-		case expr.VerdictContinue, expr.VerdictBreak:
-		default:
-			return decision{accepted, name, i + 1}, nil
+		got, ends, err := w.follow(ctx, verdict, e.assumed, decision{chain: name, rule: i + 1}, depth)
+		if ends || err != nil {
+			return got, err
 		}
 	}
 	return decision{}, nil
+}
+
+// follow applies the verdict of the rule at a position, and reports whether that ends its chain. A drop does not
+// count if the rule only matches by assumption.
+func (w walk) follow(ctx context.Context, verdict *expr.Verdict, assumed bool, at decision, depth int) (_ decision, ends bool, _ error) {
+	switch verdict.Kind {
+	case expr.VerdictDrop:
+		at.outcome = dropped
+		return at, !assumed, nil
+	case expr.VerdictReturn:
+		return decision{}, true, nil
+	case expr.VerdictJump, expr.VerdictGoto:
+		got, err := w.chain(ctx, verdict.Chain, depth+1)
+		ignored := assumed && got.outcome == dropped
+		decides := got.outcome != undecided || verdict.Kind == expr.VerdictGoto
+		return got, decides && !ignored, err
+	case expr.VerdictContinue, expr.VerdictBreak:
+		return decision{}, false, nil
+	default:
+		at.outcome = accepted
+		return at, true, nil
+	}
 }
 
 // legacy returns the INPUT chain of iptables-legacy if its filter table exists.
