@@ -109,12 +109,12 @@ func movesAwayFromFirewall(t *testing.T, p pool) {
 }
 
 // TestJoinBesideDeadProcess shrinks a pair to one director, whose kernel then answers for the VIPs.
-// The second director joins again while the first one's process is dead. Without the guard, that kernel has
-// copies of the VIPs, and cannot yield.
+// The second director joins again while the first one's process is dead. Beside a director of 0.3.0, that kernel has
+// copies of the VIPs instead of rules, and cannot yield.
 func TestJoinBesideDeadProcess(t *testing.T) {
 	rigtest.Long(t)
 	p := newPair(t)
-	p.PatchPool(t, `{"spec":{"guard":"Disabled"}}`)
+	p.addOldDirectorObject(t)
 	first, second := p.Directors[0], p.Directors[1]
 	second.Unlabel(t, objects.DirectorLabel)
 	second.Director.Stop(t)
