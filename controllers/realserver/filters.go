@@ -21,6 +21,7 @@ const (
 )
 
 // Arrival is IPv6 traffic for the node's pods that arrives on one of Replies.Uplinks, or on netstate.TunnelLink6.
+// With netstate.OwnPodsEnd, it exists only if the node is a director of the VIP.
 type Arrival struct {
 	Link string
 	// Service has only the VIP for the replies of egress.
@@ -122,8 +123,11 @@ func asymmetricArrivals(hop netstate.LastHop, outgoing egress.Node) (arrivals []
 		}
 	}
 	for vip, source := range outgoing.Rules.Sources {
-		if link := markedLink(hop, source.Mark); link != "" && vip.Is6() {
-			arrivals = append(arrivals, Arrival{Link: link, Service: netstate.ServiceKey{Key: netstate.Key{Addr: vip}}, Egress: true})
+		// A standby also returns the replies through that device, and the active director does not know its filter.
+		for _, link := range []string{markedLink(hop, source.Mark), netstate.OwnPodsEnd} {
+			if link != "" && vip.Is6() {
+				arrivals = append(arrivals, Arrival{Link: link, Service: netstate.ServiceKey{Key: netstate.Key{Addr: vip}}, Egress: true})
+			}
 		}
 	}
 	return arrivals

@@ -22,10 +22,13 @@ func TestFilterMonitor(t *testing.T) {
 		mark     uint32
 		services telemetry.Filter
 		egress   string
+		// ownPods is the filter on a director's device to its own pods.
+		ownPods string
 	}{
 		"one network":            {vip: vip6},
 		"a tunnel":               {vip: vip6, mss: 1400, services: telemetry.Filter{Message: "tunnel"}},
 		"two networks":           {vip: vip6, mark: netstate.ReplyMark | 1, services: routed, egress: "second"},
+		"a standby":              {vip: vip6, ownPods: "veth", egress: "veth"},
 		"a tunnel with IPv4":     {vip: vip4, mss: 1400},
 		"two networks with IPv4": {vip: vip4, mark: netstate.ReplyMark | 1},
 	} {
@@ -37,6 +40,7 @@ func TestFilterMonitor(t *testing.T) {
 			outgoing := egress.Node{Owners: map[netip.Addr]types.NamespacedName{c.vip: mail}}
 			outgoing.Rules.Sources = map[netip.Addr]netstate.EgressSource{c.vip: {Mark: c.mark}}
 			replies := &fakeReplies{filters: map[string]string{netstate.TunnelLink6: "tunnel", "eth0": "first", "eth1": "second"}}
+			replies.filters[netstate.OwnPodsEnd] = c.ownPods
 			var m filterMonitor
 			now := time.Now()
 			m.poll(t.Context(), replies, hop, outgoing, now)
@@ -44,7 +48,7 @@ func TestFilterMonitor(t *testing.T) {
 			if m.services[c.vip] != c.services || m.egress[mail] != c.egress {
 				t.Errorf("services: %v, egress: %q; want %v and %q", m.services, m.egress[mail], c.services, c.egress)
 			}
-			if affected := c.services.Message != ""; (replies.reads == 1) != affected || (wait > 0) != affected {
+			if affected := c.vip.Is6(); (replies.reads == 1) != affected || (wait > 0) != affected {
 				t.Errorf("the firewall was read %d times, and is due in %s", replies.reads, wait)
 			}
 			clear(replies.filters)

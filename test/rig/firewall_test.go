@@ -58,7 +58,8 @@ func TestFirewalld(t *testing.T) {
 		s.setFilter(t, "strict")
 		wantMentions(t, s.director.AwaitCondition(t, v1alpha1.ConditionInterfacesReady, v1alpha1.ReasonReversePathFiltered), "IPv6_rpfilter=no")
 		awaitLVS(t, "why "+rigtest.HTTP(webVIP6), 0, v1alpha1.ReasonReversePathFiltered, "is a standby")
-		s.wantBroken(t, "pod to hosts, IPv6", "process to hosts, IPv6")
+		s.wantBroken(t, "pod to hosts, IPv6", "process to hosts, IPv6", "egress, IPv6")
+		wantMentions(t, s.AwaitCondition(t, "mail", v1alpha1.ConditionEgressReady, v1alpha1.ReasonReversePathFiltered), "IPv6_rpfilter=no", s.director.Name)
 	})
 }
 

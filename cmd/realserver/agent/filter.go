@@ -15,15 +15,17 @@ import (
 func (r repairedReplies) Filters(ctx context.Context, arrivals []controller.Arrival) ([]telemetry.Filter, error) {
 	var packets []firewall.Packet
 	var indexes []int
-	asymmetric := map[string]bool{}
+	byLink := map[string]bool{}
 	for i, a := range arrivals {
-		if _, known := asymmetric[a.Link]; !known {
+		asymmetric, known := byLink[a.Link]
+		if !known || a.Link == netstate.OwnPodsEnd {
 			var err error
-			if asymmetric[a.Link], err = r.asymmetric6(a.Link); err != nil {
+			if asymmetric, err = r.asymmetric6(a); err != nil {
 				return nil, err
 			}
+			byLink[a.Link] = asymmetric
 		}
-		if asymmetric[a.Link] {
+		if asymmetric {
 			packets = append(packets, packetOf(a))
 			indexes = append(indexes, i)
 		}
@@ -59,11 +61,15 @@ func describeFilter(chain firewall.Chain, packet firewall.Packet) telemetry.Filt
 	}
 }
 
-func (r repairedReplies) asymmetric6(link string) (bool, error) {
-	if link == netstate.TunnelLink6 {
-		return true, nil
-	}
+func (r repairedReplies) asymmetric6(a controller.Arrival) (bool, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.replies.Asymmetric6(link)
+	switch a.Link {
+	case netstate.TunnelLink6:
+		return true, nil
+	case netstate.OwnPodsEnd:
+		return r.replies.IsLocal(a.Service.Key.Addr)
+	default:
+		return r.replies.Asymmetric6(a.Link)
+	}
 }

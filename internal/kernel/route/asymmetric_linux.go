@@ -1,10 +1,17 @@
 package route
 
 import (
+	"net/netip"
 	"slices"
 
 	"github.com/vishvananda/netlink"
 )
+
+// IsLocal reports whether the node has an address, as a director has its VIPs.
+func (r *Replies) IsLocal(addr netip.Addr) (bool, error) {
+	reach, err := lookUp(r.ns, addr)
+	return reach.Local, err
+}
 
 // Asymmetric6 reports whether remote IPv6 clients arrive on one of Uplinks although the default route does not use it.
 func (r *Replies) Asymmetric6(link string) (bool, error) {
