@@ -20,13 +20,14 @@ func unbounded(path string) bool {
 
 // longLists may have more than 256 items. Their rules must have linear cost.
 var longLists = map[string]bool{
-	"AddressClaim.spec.heldFor[].ports":    true,
-	"AddressClaim.spec.holders[].ports":    true,
-	"RealServerNode.status.egress":         true,
-	"RealServerNode.status.egress[].pods":  true,
-	"RealServerNode.status.handedOnPods":   true,
-	"RealServerNode.status.virtualServers": true,
-	"VirtualServer.spec.ports":             true,
+	"AddressClaim.spec.heldFor[].ports":                    true,
+	"AddressClaim.spec.holders[].ports":                    true,
+	"RealServerNode.status.egress":                         true,
+	"RealServerNode.status.egress[].pods":                  true,
+	"RealServerNode.status.handedOnPods":                   true,
+	"RealServerNode.status.virtualServers":                 true,
+	"RealServerNode.status.reversePathFilters[].addresses": true,
+	"VirtualServer.spec.ports":                             true,
 }
 
 // TestEveryFieldIsBounded keeps objects small and rules cheap. The API server rejects a CRD whose
