@@ -14,6 +14,10 @@ func TestWithoutIPv6(t *testing.T) {
 	nodes := smokeNodes()
 	nodes.KernelParameters = map[string]string{director1: "ipv6.disable=1", director2: "ipv6.disable_ipv6=1"}
 	s := &smoke{suite: newLab(t, nodes), helmFlags: []string{"--set", "director.connectionTableBits=16"}}
+	for _, node := range []string{director1, director2} {
+		// The lab's modprobe is BusyBox, which unlike kmod reads only /etc/modprobe.d.
+		s.run(t, node, "sh", "-c", "mkdir -p /run/modprobe.d /etc/modprobe.d && mount --bind /run/modprobe.d /etc/modprobe.d")
+	}
 	s.step(t, "install", s.install)
 	s.step(t, "expose", s.expose)
 	s.step(t, "no node has IPv6", func(t *testing.T) {
@@ -23,8 +27,14 @@ func TestWithoutIPv6(t *testing.T) {
 			}
 		}
 	})
-	s.step(t, "the connection table has the chart's size", func(t *testing.T) { s.awaitIPVS(t, "size=65536", "-Ln") })
-	s.step(t, "no program logs a failure", s.wantNoAddressFamilyErrors)
+	t.Run("the connection table has the chart's size", func(t *testing.T) {
+		for _, node := range []string{director1, director2} {
+			if table := s.run(t, node, "ipvsadm", "-Ln"); !strings.Contains(table, "size=65536") {
+				t.Errorf("%s has another size than 65536:\n%s", node, table)
+			}
+		}
+	})
+	t.Run("no program logs a failure", s.wantNoAddressFamilyErrors)
 	s.step(t, "the active director loses power", s.cutPower)
 	s.step(t, "its node returns", s.restorePower)
 	s.step(t, "uninstall", s.uninstall)

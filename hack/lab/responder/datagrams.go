@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"syscall"
 
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
@@ -17,7 +18,8 @@ const maxDatagramSize = 65535
 // address of each reply, and the control messages for that are specific to the family.
 type datagrams struct {
 	v4 inet4
-	v6 inet6
+	// v6 is nil if the kernel has no IPv6.
+	v6 *inet6
 }
 
 type inet4 struct{ conn *ipv4.PacketConn }
@@ -30,15 +32,36 @@ func listenDatagrams(ctx context.Context, address string) (datagrams, error) {
 	if err != nil {
 		return datagrams{}, fmt.Errorf("listening on UDP over IPv4: %w", err)
 	}
-	second, err := config.ListenPacket(ctx, "udp6", address)
-	if err != nil {
-		return datagrams{}, errors.Join(fmt.Errorf("listening on UDP over IPv6: %w", err), first.Close())
+	d := datagrams{v4: inet4{ipv4.NewPacketConn(first)}}
+	err = d.v4.conn.SetControlMessage(ipv4.FlagDst, true)
+	if err == nil {
+		err = d.listen6(ctx, address)
 	}
-	d := datagrams{v4: inet4{ipv4.NewPacketConn(first)}, v6: inet6{ipv6.NewPacketConn(second)}}
-	if err := errors.Join(d.v4.conn.SetControlMessage(ipv4.FlagDst, true), d.v6.conn.SetControlMessage(ipv6.FlagDst, true)); err != nil {
-		return datagrams{}, errors.Join(fmt.Errorf("enabling destination address control messages: %w", err), first.Close(), second.Close())
+	if err != nil {
+		return datagrams{}, errors.Join(fmt.Errorf("listening on UDP: %w", err), d.close())
 	}
 	return d, nil
+}
+
+func (d *datagrams) listen6(ctx context.Context, address string) error {
+	var config net.ListenConfig
+	conn, err := config.ListenPacket(ctx, "udp6", address)
+	if errors.Is(err, syscall.EAFNOSUPPORT) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	d.v6 = &inet6{ipv6.NewPacketConn(conn)}
+	return d.v6.conn.SetControlMessage(ipv6.FlagDst, true)
+}
+
+func (d *datagrams) close() error {
+	err := d.v4.conn.Close()
+	if d.v6 != nil {
+		err = errors.Join(err, d.v6.conn.Close())
+	}
+	return err
 }
 
 // answer replies to each datagram from the address that it was sent to. A failed reply is only

@@ -50,7 +50,9 @@ func (s *server) serve(terminating, stopped context.Context) error {
 	failed := make(chan error, 3)
 	go func() { failed <- web.Serve(s.listener) }()
 	go func() { failed <- s.packets.v4.answer(s.body) }()
-	go func() { failed <- s.packets.v6.answer(s.body) }()
+	if s.packets.v6 != nil {
+		go func() { failed <- s.packets.v6.answer(s.body) }()
+	}
 	var err error
 	select {
 	case err = <-failed:
@@ -59,7 +61,7 @@ func (s *server) serve(terminating, stopped context.Context) error {
 		defer cancel()
 		err = web.Shutdown(limited)
 	}
-	return errors.Join(err, web.Close(), s.packets.v4.conn.Close(), s.packets.v6.conn.Close())
+	return errors.Join(err, web.Close(), s.packets.close())
 }
 
 func (s *server) handler(terminating context.Context) http.Handler {
