@@ -14,10 +14,7 @@ func TestWithoutIPv6(t *testing.T) {
 	nodes := smokeNodes()
 	nodes.KernelParameters = map[string]string{director1: "ipv6.disable=1", director2: "ipv6.disable_ipv6=1"}
 	s := &smoke{suite: newLab(t, nodes), helmFlags: []string{"--set", "director.connectionTableBits=16"}}
-	for _, node := range []string{director1, director2} {
-		// The lab's modprobe is BusyBox, which unlike kmod reads only /etc/modprobe.d.
-		s.run(t, node, "sh", "-c", "mkdir -p /run/modprobe.d /etc/modprobe.d && mount --bind /run/modprobe.d /etc/modprobe.d")
-	}
+	s.beforeInstall = s.resetIPVSModule
 	s.step(t, "install", s.install)
 	s.step(t, "expose", s.expose)
 	s.step(t, "no node has IPv6", func(t *testing.T) {
@@ -38,6 +35,16 @@ func TestWithoutIPv6(t *testing.T) {
 	s.step(t, "the active director loses power", s.cutPower)
 	s.step(t, "its node returns", s.restorePower)
 	s.step(t, "uninstall", s.uninstall)
+}
+
+// resetIPVSModule unloads ip_vs, which the test's own ipvsadm has loaded. It also lets the lab's
+// modprobe read /run/modprobe.d: unlike kmod, BusyBox reads only /etc/modprobe.d.
+func (s *smoke) resetIPVSModule(t *testing.T) {
+	for _, node := range []string{director1, director2} {
+		s.run(t, node, "rmmod", "ip_vs")
+		s.run(t, node, "mkdir", "-p", "/run/modprobe.d", "/etc/modprobe.d")
+		s.run(t, node, "mount", "--bind", "/run/modprobe.d", "/etc/modprobe.d")
+	}
 }
 
 // wantNoAddressFamilyErrors looks for the kernel's answers to requests that need IPv6.

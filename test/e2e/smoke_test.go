@@ -35,6 +35,8 @@ type smoke struct {
 	lost string
 	// helmFlags are added to the README's command.
 	helmFlags []string
+	// beforeInstall is optional. It runs after initialState is recorded.
+	beforeInstall func(*testing.T)
 }
 
 // TestSmoke follows the README on real kubelets. CI runs it on hosts of any speed, so it asserts
@@ -81,6 +83,9 @@ func (s *smoke) install(t *testing.T) {
 	s.deployment, err = deploy.NewOf(t.Context(), *product, s.lab, os.Stdout)
 	noError(t, err)
 	s.initialState = s.nodeStates(t)
+	if s.beforeInstall != nil {
+		s.beforeInstall(t)
+	}
 	noError(t, s.deployment.Kubectl(t.Context(), readme.Command(t, "kubectl apply")...))
 	install := readme.CommandIn(t, s.deployment.Root, "helm install")
 	noError(t, s.deployment.Helm(t.Context(), slices.Concat(install, []string{"--set", s.deployment.ImageValues()}, s.helmFlags)...))
