@@ -11,6 +11,8 @@ logs=out/test-$mode
 rm -rf "$logs"
 mkdir -p "$logs"
 slow=$(grep ^Test hack/slow-tests.txt | paste -sd'|')
+# This slow test gives a process two seconds for a health check, so it runs when all others have ended.
+alone=TestHostileChecksFitTheChartsMemoryLimit
 
 KUBEBUILDER_ASSETS=$("$go" run ./hack/lab tools --assets)
 HELM=$("$go" run ./hack/lab tools --helm)
@@ -41,12 +43,15 @@ if [[ $mode == quick ]]; then
 else
   # The contract and the properties run again, with rapid's default of 100 cases.
   in_guest -run "^($slow|TestKernelContract)\$" "$@" &
-  on_host slow -tags envtest,install -run "^($slow)\$" $(packages_with "^func ($slow)\(") || failed=1
+  on_host slow -tags envtest,install -run "^($slow)\$" -skip "^$alone\$" $(packages_with "^func ($slow)\(") || failed=1
   on_host properties -count=1 -skip "^($slow)\$" $(packages_with pgregory.net/rapid) || failed=1
   on_host programs -tags programs ./test/programs ./test/monitoring ./cmd/kubectl-lvs/dashboard || failed=1
   in_guest ./test/modules || failed=1
 fi
 wait $! || failed=1
+if [[ $mode == slow ]]; then
+  on_host alone -run "^$alone\$" ./internal/health || failed=1
+fi
 if ((failed)); then
   echo "Tests failed. Their output is above, and in $logs."
   exit 1

@@ -28,7 +28,7 @@ func TestSizeOfTheConnectionTable(t *testing.T) {
 		want                    string
 	}{
 		{name: "the default", want: "12"},
-		{name: "the highest value", written: ipvs.MaxTableBits, want: "20"},
+		{name: "the highest value", written: ipvs.MaxTableBits, want: largestTableBits(t)},
 		{name: "the lowest value", written: ipvs.MinTableBits, want: "8"},
 		{name: "a usual file", written: 20, ownFile: "ip_vs.conf", want: "18"},
 		{name: "a file that sorts early", written: 20, ownFile: "0-ipvs.conf", want: "18"},
@@ -45,16 +45,37 @@ func TestSizeOfTheConnectionTable(t *testing.T) {
 			if tc.kernelArgument != "" {
 				replaceCommandLine(t, tc.kernelArgument)
 			}
-			unload(t, "ip_vs")
-			defer unload(t, "ip_vs")
-			_, err := netlink.GenlFamilyGet("IPVS") // A director makes the kernel load the module in the same way.
-			must(t, err)
-			bits, err := os.ReadFile("/sys/module/ip_vs/parameters/conn_tab_bits")
-			if got := strings.TrimSpace(string(bits)); got != tc.want {
-				t.Errorf("conn_tab_bits is %s, want %s: %v", got, tc.want, err)
+			if got := loadedTableBits(t); got != tc.want {
+				t.Errorf("conn_tab_bits is %s, want %s", got, tc.want)
 			}
 		})
 	}
+}
+
+// largestTableBits returns what an administrator gets by asking for 20. Newer kernels limit the table by the
+// size of the memory, and give 19 in a guest with 2 GiB.
+func largestTableBits(t *testing.T) (bits string) {
+	t.Helper()
+	t.Run("the kernel's limit", func(t *testing.T) {
+		replaceCommandLine(t, "ip_vs.conn_tab_bits=20")
+		bits = loadedTableBits(t)
+		if bits != "19" && bits != "20" {
+			t.Errorf("conn_tab_bits is %s, want 19 or 20", bits)
+		}
+	})
+	return bits
+}
+
+// loadedTableBits makes the kernel load ip_vs as a director does, and unloads it again.
+func loadedTableBits(t *testing.T) string {
+	t.Helper()
+	unload(t, "ip_vs")
+	defer unload(t, "ip_vs")
+	_, err := netlink.GenlFamilyGet("IPVS")
+	must(t, err)
+	bits, err := os.ReadFile("/sys/module/ip_vs/parameters/conn_tab_bits")
+	must(t, err)
+	return strings.TrimSpace(string(bits))
 }
 
 func emptyDirectory(t *testing.T, name string) string {

@@ -42,7 +42,7 @@ func (d *director) relayTo(other *director, address string) error {
 func TestAMissingModuleOfTheGuardCostsOnlyItsFeature(t *testing.T) {
 	for _, tc := range []struct{ module, feature string }{
 		{"nft_socket", "socket lookups"},
-		{"nft_dup_ipv6", "relay for IPv6"},
+		{"nft_dup_ipv6", "relay and egress for IPv6"},
 		{"nft_fib_inet", "route lookups"},
 		{"nft_masq", "masquerading"},
 		{"nft_nat", "address translation"},
@@ -85,7 +85,7 @@ func TestTheRelayStartsWhenItsModuleIsLoaded(t *testing.T) {
 	open.Echo("before")
 
 	second := l.director("192.0.2.3").prepare()
-	second.wantReported("nft_dup_ipv4", "relay for IPv4")
+	second.wantReported("nft_dup_ipv4", "relay and egress for IPv4")
 	if err := second.relayTo(first, "192.0.2.2"); err == nil || !strings.Contains(err.Error(), "nft_dup_ipv4") {
 		t.Errorf("SetRelay = %v, want an error that names the module", err)
 	}
