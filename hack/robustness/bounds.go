@@ -72,6 +72,9 @@ func (m *model) outageEnd(r Record, s Service) time.Duration {
 	if r.is(Tamper) {
 		return m.repairEnd(r)
 	}
+	if r.Separates() {
+		return m.separationEnd(r, s)
+	}
 	if r.is(CutOff) && s.onDRHosts() {
 		return m.cutOffEnd(r)
 	}

@@ -64,16 +64,24 @@ func Check(h History) *Report {
 			finding(r.Began, "%s (applied at %.2f, undone at %.2f, recovered at %.2f)", r.Event, r.Applied.Seconds(), r.Undone.Seconds(), r.Recovered.Seconds()))
 	}
 	for _, s := range h.Services() {
-		requests := slices.DeleteFunc(slices.Clone(h.Requests), func(r Request) bool { return r.Service != s })
-		slices.SortFunc(requests, func(a, b Request) int { return cmp.Compare(a.Start, b.Start) })
+		requests := h.requestsFor(s)
 		m.checkOutages(report, s, requests)
 		m.checkConditions(report, s, requests, h.Conditions)
+	}
+	if slices.ContainsFunc(h.Records, Record.Separates) {
+		m.checkOutages(report, Added, h.requestsFor(Added))
 	}
 	m.checkServers(report, h)
 	m.checkConnections(report, h.Connections)
 	report.add(len(h.Controls) == 0, finding(h.Length, "the emulator was starved for %.0f%% of the time", 100*m.share(m.starved)))
 	slices.SortStableFunc(report.Violations, byTime)
 	return report
+}
+
+func (h History) requestsFor(s Service) []Request {
+	requests := slices.DeleteFunc(slices.Clone(h.Requests), func(r Request) bool { return r.Service != s })
+	slices.SortFunc(requests, func(a, b Request) int { return cmp.Compare(a.Start, b.Start) })
+	return requests
 }
 
 // checkOutages reports each outage that lasts longer than a second and outside the allowed periods.

@@ -28,6 +28,12 @@ const (
 	FullDisk     Kind = "full-disk"
 )
 
+// Faults that cut off their hosts as a group, whose members still reach each other.
+const (
+	FailSwitch Kind = "fail-switch" // Only on the LAN.
+	FailUplink Kind = "fail-uplink" // On all networks, as on a hypervisor.
+)
+
 // Faults of processes. Event.Detail names the program.
 const (
 	Kill      Kind = "kill"
@@ -82,6 +88,8 @@ const (
 	// DirectorEgress and WorkerEgress are the connections that one pod opens from the VIPs of Node.
 	DirectorEgress Service = "director-egress"
 	WorkerEgress   Service = "worker-egress"
+	// Added is like DR, but exists only while a group of hosts is cut off.
+	Added Service = "added"
 	// Racks is the only service of the site with two racks.
 	Racks Service = "racks"
 )
@@ -93,7 +101,7 @@ var Services = []Service{DR, Node, NAT, BGP, Floating, Selected, DirectorEgress,
 // For egress, it returns the node of the pod that connects.
 func (s Service) Servers() []string {
 	return map[Service][]string{
-		DR: DRHosts, BGP: DRHosts, Floating: DRHosts, Node: PodNodes, Racks: PodNodes, NAT: NATHosts, Selected: Workers,
+		DR: DRHosts, Added: DRHosts, BGP: DRHosts, Floating: DRHosts, Node: PodNodes, Racks: PodNodes, NAT: NATHosts, Selected: Workers,
 		DirectorEgress: Directors[:1], WorkerEgress: Workers[1:],
 	}[s]
 }
@@ -136,8 +144,10 @@ func (e Event) hits(hosts ...string) bool {
 }
 
 func (e Event) disconnects() bool {
-	return e.is(PowerCut, Unplug, Disconnect, LoseInbound, LoseOutbound)
+	return e.is(PowerCut, Unplug, Disconnect, LoseInbound, LoseOutbound) || e.Separates()
 }
+
+func (e Event) impairsAPI() bool { return e.is(BlockAPI, SlowAPI, FailUplink) }
 
 // Stops reports whether the event keeps a program on its hosts from running.
 func (e Event) Stops(program string) bool {
@@ -146,6 +156,9 @@ func (e Event) Stops(program string) bool {
 
 // Excludes reports whether two events cannot overlap, because they operate the same part of a host.
 func (e Event) Excludes(other Event) bool {
+	if e.Separates() && other.Separates() {
+		return true
+	}
 	if e.part() == "api" || other.part() == "api" {
 		return e.part() == other.part()
 	}

@@ -8,6 +8,7 @@ import (
 type History struct {
 	Length  time.Duration
 	Records []Record
+	Site    Site
 	// Racks is true for the site with two racks.
 	Racks bool
 	// Requests come from permitted clients, and Forbidden from outside sourceRanges. Controls go to a

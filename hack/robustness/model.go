@@ -33,10 +33,12 @@ type model struct {
 	length  time.Duration
 	records []Record
 	starved periods
+	// noRouter is true if the nodes have no route through a router on the LAN.
+	noRouter bool
 }
 
 func newModel(h History) *model {
-	m := &model{length: h.Length, records: h.Records}
+	m := &model{length: h.Length, records: h.Records, noRouter: h.Site.Has(NoGateway)}
 	for _, control := range h.Controls {
 		if control.Server == "" || control.Took > slowControl {
 			m.starved = append(m.starved, period{control.Start - ControlInterval, control.Start + control.Took + ControlInterval})
@@ -80,7 +82,7 @@ func (m *model) hasPath(s Service, t time.Duration) bool {
 
 // hasAPI reports whether all programs have had time to reconnect to a fast API server.
 func (m *model) hasAPI(t time.Duration) bool {
-	return !m.during(period{t - reconnectBound, t}, func(r Record) bool { return r.is(BlockAPI, SlowAPI) })
+	return !m.during(period{t - reconnectBound, t}, func(r Record) bool { return r.impairsAPI() })
 }
 
 // deadline returns when able has held for bound since from, not counting times of starvation.

@@ -60,10 +60,10 @@ func TestShrink(t *testing.T) {
 func flawless(schedule Schedule) History {
 	h := History{Length: time.Minute, Controls: []Request{{Server: "control"}}, Connections: []Connection{{}}}
 	for _, e := range schedule {
-		h.Records = append(h.Records, Record{Event: e, Began: e.At, Applied: e.At, Recovered: e.end()})
+		h.Records = append(h.Records, Record{Event: e, Began: e.At, Applied: e.At, Undone: e.At + e.For, Recovered: e.end()})
 	}
 	for t := time.Duration(0); t < h.Length; t += ControlInterval {
-		for _, s := range Services {
+		for _, s := range append([]Service{Added}, Services...) {
 			h.Requests = append(h.Requests, Request{Service: s, Start: t, Server: s.Servers()[0]})
 		}
 	}
@@ -83,6 +83,7 @@ func outage(s Service, from, to float64) func(*History) {
 
 func TestCheck(t *testing.T) {
 	const killAll = "10s 20s kill director1,director2,director3 director"
+	const cutOffGroup = "10s 25s fail-switch director2,worker1"
 	reset := func(h *History) {
 		h.Connections[0] = Connection{Service: DR, Server: "rs1", LastResponse: 10 * time.Second, Ended: 11 * time.Second, Err: "reset"}
 	}
@@ -100,6 +101,14 @@ func TestCheck(t *testing.T) {
 		{"L2 without processes", killAll, outage(DR, 15, 18), "dr lost"},
 		{"BGP without processes", killAll, outage(BGP, 10, 35), ""},
 		{"fault without processes", killAll + "\n12s 20s server-down rs1", outage(DR, 12, 32), ""},
+		{"new VIP on the router's side", cutOffGroup, outage(Added, 14, 20), ""},
+		{"Lease on the wrong side", cutOffGroup, outage(Added, 14, 35), "added lost"},
+		{"slow takeover from a group", cutOffGroup, outage(DR, 10, 12), "dr lost"},
+		{"pod in a group", cutOffGroup, outage(Node, 10, 12), ""},
+		{"group without a router", cutOffGroup, func(h *History) {
+			h.Site = Site{NoGateway}
+			outage(Added, 14, 35)(h)
+		}, ""},
 		{"late repair", "10s 5s tamper director1 delete-dummy", outage(DR, 10, 12), "dr lost"},
 		{"starvation", "", func(h *History) {
 			outage(DR, 10, 13)(h)

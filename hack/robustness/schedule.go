@@ -40,6 +40,7 @@ func choices() []choice {
 		{weight: 2, kinds: []Kind{ServerDown}, hosts: NATHosts, together: true},
 		{weight: 10, kinds: link, hosts: Directors},
 		{weight: 6, kinds: []Kind{CutOff}, hosts: Directors},
+		{weight: 14, kinds: []Kind{FailSwitch, FailUplink}, hosts: Nodes},
 		{weight: 4, kinds: link, hosts: slices.Concat(Workers, DRHosts)},
 		{weight: 8, kinds: []Kind{BlockGossip, BlockAPI, FullDisk}, hosts: Directors},
 		{weight: 6, kinds: []Kind{BlockAPI, SlowAPI}, hosts: Nodes, together: true},
@@ -73,6 +74,9 @@ func (c choice) draw(random *rand.Rand, at time.Duration) Event {
 		e.Detail = seconds(random, 0, 15).String()
 	case e.is(CutOff):
 		e.For += cutOffBound
+	case e.Separates():
+		e.Hosts = drawGroup(random)
+		e.For += AddDelay + addedBound
 	case e.is(Tamper):
 		e.For = silentBound
 	case e.is(DirectorRollout):
@@ -107,9 +111,9 @@ func Generate(seed uint64, length time.Duration) Schedule {
 	return schedule
 }
 
-// OnNodes omits the events for external hosts, which the site with racks lacks.
+// OnNodes omits the events for external hosts, which the site with racks lacks, and those for a group on one switch.
 func (s Schedule) OnNodes() Schedule {
-	return slices.DeleteFunc(slices.Clone(s), func(e Event) bool { return !e.hits(Nodes...) })
+	return slices.DeleteFunc(slices.Clone(s), func(e Event) bool { return !e.hits(Nodes...) || e.Separates() })
 }
 
 // String returns the text that Parse reads.

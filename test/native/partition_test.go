@@ -16,21 +16,11 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
 )
 
-// separate moves hosts to a bridge of their own, as a failed uplink of their switch does. Their management network stays.
-func (s *segment) separate(t *testing.T, hosts ...string) (heal func()) {
+func separate(t *testing.T, hosts ...string) (heal func()) {
 	t.Helper()
-	island := "island" + fmt.Sprint(s.number)
-	rigtest.Sh(t, "", "ip link add "+island+" arp off up type bridge forward_delay 0 mcast_snooping 0")
-	attach := func(bridge string) {
-		for _, host := range hosts {
-			rigtest.Sh(t, "", "ip link set n-"+host+" master "+bridge)
-		}
-	}
-	attach(island)
-	return func() {
-		attach(s.name)
-		rigtest.Sh(t, "", "ip link delete "+island)
-	}
+	rejoin, err := network.SeparateLAN(t.Context(), hosts...)
+	rigtest.Must(t, err)
+	return func() { rigtest.Must(t, rejoin()) }
 }
 
 func (s *segment) lease(t *testing.T) coordinationv1.LeaseSpec {
@@ -48,7 +38,7 @@ func TestDirectorCutOffWithAWorker(t *testing.T) {
 
 	t.Log("the standby is cut off")
 	before := s.lease(t)
-	heal := s.separate(t, standby.Name, worker)
+	heal := separate(t, standby.Name, worker)
 	time.Sleep(8 * time.Second)
 	if after := s.lease(t); !after.AcquireTime.Equal(before.AcquireTime) {
 		t.Fatalf("the Lease has moved from %s to %s", holder, *after.HolderIdentity)
@@ -59,7 +49,7 @@ func TestDirectorCutOffWithAWorker(t *testing.T) {
 
 	t.Log("the holder is cut off while the standby restarts, so the standby has never heard it")
 	standby.Director.Kill(t)
-	heal = s.separate(t, holder.Name, worker)
+	heal = separate(t, holder.Name, worker)
 	standby.Director.Start(t)
 	rigtest.Eventually(t, 30*time.Second, func() error {
 		if s.observe(t); s.active != standby || *s.lease(t).HolderIdentity != standby.Name {

@@ -47,6 +47,7 @@ func startClients(t *testing.T, s *site) *clients {
 	c := &clients{zero: time.Now().Add(leadTime), cancel: cancel}
 	h := &c.history
 	h.Racks = *racks
+	h.Site = traits
 	for _, service := range h.Services() {
 		if service.IsEgress() {
 			continue
@@ -171,25 +172,27 @@ func (c *clients) hold(ctx context.Context, host string, service robustness.Serv
 
 // expireNeighbors deletes the entries, because Linux keeps one for as long as TCP makes progress.
 func expireNeighbors(ctx context.Context, t *testing.T) {
-	floating := slices.Concat(gateways, vips[robustness.DR], vips[robustness.Node], vips[robustness.NAT],
-		vips[robustness.Floating], vips[robustness.Selected])
-	expire := func() error {
-		entries, err := netlink.NeighList(0, netlink.FAMILY_ALL)
-		for _, entry := range entries {
-			if slices.Contains(floating, entry.IP.String()) && entry.State != netlink.NUD_INCOMPLETE {
-				_ = netlink.NeighDel(&entry) // It may have expired meanwhile.
-			}
-		}
-		return err
-	}
 	turns := [][]string{{network.Client}, robustness.NATHosts}
 	for i := 0; sleep(ctx, robustness.NeighborLifetime/2); i++ {
 		for _, host := range turns[i%2] {
-			if err := network.Do(host, expire); err != nil {
+			if err := network.Do(host, forgetVIPs); err != nil {
 				t.Errorf("expiring the neighbors of %s: %v", host, err)
 			}
 		}
 	}
+}
+
+// forgetVIPs deletes the neighbor entries of VIPs and gateways in the current network namespace.
+func forgetVIPs() error {
+	floating := slices.Concat(gateways, vips[robustness.DR], vips[robustness.Node], vips[robustness.NAT],
+		vips[robustness.Floating], vips[robustness.Selected], vips[robustness.Added])
+	entries, err := netlink.NeighList(0, netlink.FAMILY_ALL)
+	for _, entry := range entries {
+		if slices.Contains(floating, entry.IP.String()) && entry.State != netlink.NUD_INCOMPLETE {
+			_ = netlink.NeighDel(&entry) // It may have expired meanwhile.
+		}
+	}
+	return err
 }
 
 func (c *clients) readConditions(ctx context.Context, t *testing.T, s *site) {

@@ -23,13 +23,13 @@ import (
 )
 
 // play runs the events, each of which waits for a free slot and for the earlier events that it excludes.
-func (s *site) play(t *testing.T, schedule robustness.Schedule, now func() time.Duration) []robustness.Record {
+func (s *site) play(t *testing.T, schedule robustness.Schedule, c *clients) []robustness.Record {
 	records := make([]robustness.Record, len(schedule))
 	done := make([]sync.WaitGroup, len(schedule))
 	slots := make(chan struct{}, robustness.MaxOverlap)
 	defer s.superviseManager(t)()
 	for i, e := range schedule {
-		time.Sleep(e.At - now())
+		time.Sleep(e.At - c.now())
 		for j, earlier := range schedule[:i] {
 			if e.Excludes(earlier) {
 				done[j].Wait()
@@ -39,7 +39,7 @@ func (s *site) play(t *testing.T, schedule robustness.Schedule, now func() time.
 		t.Log(e)
 		done[i].Go(func() {
 			defer func() { <-slots }()
-			records[i] = s.perform(t, e, now)
+			records[i] = s.perform(t, e, c)
 		})
 	}
 	for i := range done {
@@ -48,27 +48,30 @@ func (s *site) play(t *testing.T, schedule robustness.Schedule, now func() time.
 	return records
 }
 
-func (s *site) perform(t *testing.T, e robustness.Event, now func() time.Duration) robustness.Record {
+func (s *site) perform(t *testing.T, e robustness.Event, c *clients) robustness.Record {
 	if e.Stops(robustness.Manager) && slices.Contains(e.Hosts, managerHost) {
 		s.managerMu.Lock()
 		defer s.managerMu.Unlock()
 		s.restartManager(t)
 	}
-	r := robustness.Record{Event: e, Began: now()}
+	r := robustness.Record{Event: e, Began: c.now()}
 	var undos []func()
-	if netem, ok := apiFaults[e.Kind]; ok {
+	switch netem, impairsAPI := apiFaults[e.Kind]; {
+	case impairsAPI:
 		undos = append(undos, s.impairAPI(t, netem, e.Hosts))
-	} else {
+	case e.Separates():
+		undos = append(undos, s.separate(t, e, c))
+	default:
 		for _, host := range e.Hosts {
 			undos = append(undos, s.apply(t, e, host))
 		}
 	}
-	r.Applied = now()
+	r.Applied = c.now()
 	time.Sleep(e.For)
 	for _, undo := range undos {
 		undo()
 	}
-	r.Undone = now()
+	r.Undone = c.now()
 	for _, host := range e.Hosts {
 		for program, daemon := range s.daemons(host) {
 			switch {
@@ -80,7 +83,7 @@ func (s *site) perform(t *testing.T, e robustness.Event, now func() time.Duratio
 			}
 		}
 	}
-	r.Recovered = now()
+	r.Recovered = c.now()
 	return r
 }
 

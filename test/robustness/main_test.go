@@ -84,7 +84,7 @@ func run(t *testing.T, name string, schedule robustness.Schedule) (violations []
 		fresh := s.dumpKernels(t)
 		clients := startClients(t, s)
 		t.Logf("%d events start at %s", len(schedule), clients.zero.Format("15:04:05.000"))
-		records := s.play(t, schedule, clients.now)
+		records := s.play(t, schedule, clients)
 		time.Sleep(10 * time.Second)
 		history := clients.stop()
 		history.Records = records

@@ -34,9 +34,13 @@ var vips = map[robustness.Service][]string{
 	robustness.NAT:      {"192.168.11.202", "fd00:11::202"},
 	robustness.Floating: {"192.168.11.203", "fd00:11::203"},
 	robustness.Selected: {"192.168.11.204", "fd00:11::204"},
+	robustness.Added:    {"192.168.11.205", "fd00:11::205"},
 	robustness.Racks:    {"203.0.113.10", "2001:db8:113::10"},
 	robustness.BGP:      {"203.0.113.10", "2001:db8:113::10"},
 }
+
+// drServers has the addresses of robustness.DRHosts in each family.
+var drServers = [][]string{{rigtest.RS1IP, rigtest.RS2IP}, {rigtest.RS1IPv6, rigtest.RS2IPv6}}
 
 var workerLabels = map[string]string{"role": "worker"}
 
@@ -106,7 +110,7 @@ func poolSpec(t *testing.T) func(*v1alpha1.DirectorPoolSpec) {
 			{Name: "services", Services: v1alpha1.ServicesAutomatic, Addresses: convert[v1alpha1.AddressRange](vips[robustness.Node])},
 			{
 				Addresses: []v1alpha1.AddressRange{
-					"192.168.11.201-192.168.11.204", "fd00:11::201-fd00:11::204", "203.0.113.10", "2001:db8:113::10",
+					"192.168.11.201-192.168.11.205", "fd00:11::201-fd00:11::205", "203.0.113.10", "2001:db8:113::10",
 				},
 				Nodes:       &v1alpha1.NodeGrant{Ports: []v1alpha1.GrantedPort{{Port: 80}, {Port: 80, Protocol: v1alpha1.ProtocolUDP}}},
 				RealServers: []v1alpha1.AddressRange{"0.0.0.0/0", "::/0"},
@@ -161,7 +165,7 @@ func (s *site) daemons(host string) map[string]*rigtest.Daemon {
 
 // addHosts starts the external real servers and creates their VirtualServers.
 func (s *site) addHosts(t *testing.T) {
-	direct := slices.Concat(vips[robustness.Floating], vips[robustness.DR], vips[robustness.BGP])
+	direct := slices.Concat(vips[robustness.Floating], vips[robustness.DR], vips[robustness.BGP], vips[robustness.Added])
 	for _, host := range robustness.DRHosts {
 		rigtest.Start(t, host, network.BinDir+"/realserver", "run", "--state-dir", network.StateDir(host), "--vip", strings.Join(direct, ","))
 		s.hosts[host] = startServer(t, host, host, direct)
@@ -175,7 +179,7 @@ func (s *site) addHosts(t *testing.T) {
 		}
 		s.hosts[host] = startServer(t, host, host, own)
 	}
-	for family, lan := range [][]string{{rigtest.RS1IP, rigtest.RS2IP}, {rigtest.RS1IPv6, rigtest.RS2IPv6}} {
+	for family, lan := range drServers {
 		dr := virtualServer(robustness.DR, family, lan...)
 		dr.Spec.SourceRanges = append(dr.Spec.SourceRanges, "192.168.11.0/24", "fd00:11::/64")
 		s.Create(t, dr)
