@@ -5,6 +5,7 @@ package failstatic_test
 import (
 	"bytes"
 	"context"
+	"net"
 	"net/netip"
 	"testing"
 	"time"
@@ -25,6 +26,8 @@ type loneLab struct {
 	port      ethernet.Port
 	mac       ethernet.MAC
 	from, vip netip.Addr
+	// gateway is a third host.
+	gateway netip.Addr
 }
 
 func (l loneLab) must(err error) {
@@ -35,13 +38,15 @@ func (l loneLab) must(err error) {
 }
 
 func forEachLoneLab(t *testing.T, test func(*testing.T, loneLab)) {
-	for name, tc := range map[string]struct{ director, host, vip string }{
-		"IPv4": {"192.0.2.1/24", "192.0.2.10", "192.0.2.200"},
-		"IPv6": {"2001:db8::1/64", "2001:db8::10", "2001:db8::12:3456"},
+	for name, tc := range map[string]struct{ director, host, vip, gateway string }{
+		"IPv4": {"192.0.2.1/24", "192.0.2.10", "192.0.2.200", "192.0.2.254/24"},
+		"IPv6": {"2001:db8::1/64", "2001:db8::10", "2001:db8::12:3456", "2001:db8::fe/64"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			network := netlab.NewNetwork(t)
 			l := loneLab{t: t, director: network.Host(tc.director), from: netip.MustParseAddr(tc.host), vip: netip.MustParseAddr(tc.vip)}
+			network.Host(tc.gateway)
+			l.gateway = netip.MustParsePrefix(tc.gateway).Addr()
 			host := network.Host()
 			port, err := socketsIn{host}.Listen(host.Link("eth0").Attrs().Index, ethernet.FamilyOf(l.vip))
 			l.must(err)
@@ -72,6 +77,9 @@ func (l loneLab) isAnswered(request []byte) bool {
 	l.must(l.port.Send(request))
 	mac := l.directorMAC()
 	return l.receives(func(frame []byte) bool {
+		if source := ethernet.MAC(frame[6:12]); source != mac {
+			return false
+		}
 		if p, err := ethernet.DecodeARP(frame); err == nil {
 			return p.Op == ethernet.ARPReply && p.SenderIP == l.vip && p.SenderMAC == mac
 		}
@@ -84,6 +92,20 @@ func TestLoneKernelAnswersAFirstRequest(t *testing.T) {
 	forEachLoneLab(t, func(t *testing.T, l loneLab) {
 		if !l.isAnswered(l.request()) {
 			t.Error("a first request got no reply")
+		}
+	})
+}
+
+// A bond with fail_over_mac changes its address with each failover, and returns to the first.
+func TestKernelAnswersFromAChangedMACAddress(t *testing.T) {
+	forEachLoneLab(t, func(t *testing.T, l loneLab) {
+		first := l.director.MAC("eth0")
+		for _, mac := range []net.HardwareAddr{{2, 0, 0, 0, 9, 1}, {2, 0, 0, 0, 9, 2}, first} {
+			l.must(l.director.Links().LinkSetHardwareAddr(l.director.Link("eth0"), mac))
+			l.must(l.director.Ping(l.gateway.String()))
+			if !l.isAnswered(l.request()) {
+				t.Errorf("a lone director's kernel does not answer from %s", mac)
+			}
 		}
 	})
 }

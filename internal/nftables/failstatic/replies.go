@@ -43,6 +43,7 @@ func replyByARP(s Settings) []nft.Rule {
 	return []nft.Rule{
 		swapARPAddresses(),
 		nft.NewRule("reply", arpTargetMAC.SetTo(arpSenderMAC), arpSenderMAC.Set(s.MAC[:]), arpOperation.Set(uint16(ethernet.ARPReply))),
+		correctMAC(arpSenderMAC),
 	}
 }
 
@@ -54,6 +55,7 @@ func replyByNDP(s Settings) []nft.Rule {
 		nft.NewRule("advertisement", ndpType.Set(uint16(ethernet.NDPAdvertisement)<<8), ndpFlags.Set(uint32(flags)<<24)),
 		nft.NewRule("with a MAC address", payloadLength.Is(ndpLength+optionLength),
 			optionHeader.Set(targetMACOption), optionMAC.Set(s.MAC[:])),
+		correctMAC(optionMAC, payloadLength.Is(ndpLength+optionLength)),
 	}
 	for _, router := range s.Routers {
 		if router.Is6() {
@@ -75,19 +77,23 @@ func adjustChecksum() nft.Rule {
 	return nft.NewRule("checksum for the new addresses", steps, flagsWithoutChecksum.Set(0))
 }
 
-func sendToSource(s Settings) nft.Expr {
-	return nft.All(etherDestination.SetTo(nft.EtherSaddr), nft.EtherSaddr.Set(s.MAC[:]), nft.DupToDevice(s.Index))
+func addressToSource(s Settings) []nft.Rule {
+	return []nft.Rule{
+		nft.NewRule("to the requester", etherDestination.SetTo(nft.EtherSaddr), nft.EtherSaddr.Set(s.MAC[:])),
+		correctMAC(nft.EtherSaddr),
+	}
 }
 
-func sendBack(s Settings) nft.Rule { return nft.NewRule("send it back", sendToSource(s), nft.Drop()) }
+func sendBack(s Settings) []nft.Rule {
+	return append(addressToSource(s), nft.NewRule("send it back", nft.DupToDevice(s.Index), nft.Drop()))
+}
 
 // sendCopy is sendBack for a frame that continues to the director process, which sends its announcements to the
 // hosts that have asked. It restores the Ethernet header as that of a unicast request.
 func sendCopy(s Settings) []nft.Rule {
-	return []nft.Rule{
-		nft.NewRule("send a copy back", nft.Counter(), sendToSource(s)),
-		nft.NewRule("restore the MAC addresses", nft.EtherSaddr.SetTo(etherDestination), etherDestination.Set(s.MAC[:])),
-	}
+	return append(addressToSource(s),
+		nft.NewRule("send a copy back", nft.Counter(), nft.DupToDevice(s.Index)),
+		nft.NewRule("restore the MAC addresses", nft.EtherSaddr.SetTo(etherDestination), etherDestination.Set(s.MAC[:])))
 }
 
 // restoreARP undoes replyByARP.

@@ -68,14 +68,16 @@ func describe(s Settings) nft.Table {
 	t.Unused = []*nftables.Chain{ingress.Chain}
 	t.Chains = append(t.Chains,
 		ingress,
-		classifyChain.For(nft.IPv4).In(table, append(ignoreOthers(s), classifyARP(s)...)...),
-		classifyChain.For(nft.IPv6).In(table, append(ignoreOthers(s), classifyNDP()...)...),
+		classifyChain.For(nft.IPv4).In(table, append(screenFrames(s), classifyARP(s)...)...),
+		classifyChain.For(nft.IPv6).In(table, append(screenFrames(s), classifyNDP()...)...),
 		requestChain.For(nft.IPv4).In(table, awaitRepetition(s, nft.IPv4, arpTargetIP)...),
 		requestChain.For(nft.IPv6).In(table, awaitRepetition(s, nft.IPv6, ndpTarget)...),
-		replyChain.For(nft.IPv4).In(table, append(replyByARP(s), sendBack(s))...),
-		replyChain.For(nft.IPv6).In(table, append(replyByNDP(s), sendBack(s))...),
+		replyChain.For(nft.IPv4).In(table, append(replyByARP(s), sendBack(s)...)...),
+		replyChain.For(nft.IPv6).In(table, append(replyByNDP(s), sendBack(s)...)...),
+		learnMACChain.In(table, learnMAC(s)...),
 	)
 	t.Chains = append(t.Chains, loneChains(table, s)...)
+	t.Sets = append(t.Sets, changedMACMap(table))
 	for _, f := range nft.Families {
 		for _, kind := range []set{armed, requested, unanswered, lone, contested} {
 			t.Sets = append(t.Sets, nft.Set{Set: kind.in(table, f)})
@@ -90,10 +92,12 @@ func priorityTagged() nft.Expr {
 	return nft.All(etherType.Is(unix.ETH_P_8021Q), nft.LinkHeader.Uint16(14).And(vlanID).Is(0))
 }
 
-func ignoreOthers(s Settings) []nft.Rule {
+// screenFrames starts both chains that classify.
+func screenFrames(s Settings) []nft.Rule {
 	return []nft.Rule{
 		nft.NewRule("reflected by the network", nft.EtherSaddr.Is(s.MAC[:]), nft.Accept()),
 		nft.NewRule("for another host", nft.PacketType.Is(unix.PACKET_OTHERHOST), nft.Accept()),
+		enterLearnMAC(),
 	}
 }
 

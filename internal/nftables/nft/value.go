@@ -126,8 +126,17 @@ func (v Value) AddTo(set string, timeout time.Duration) Expr {
 
 // AddToMap is "add @name { value : data }", for a key of at most 32 bytes. An existing element is unchanged.
 func (v Value) AddToMap(name string, data Operand) Expr {
-	add := &expr.Dynset{SrcRegKey: firstRegister, SrcRegData: unix.NFT_REG_3, SetName: name, Operation: unix.NFT_DYNSET_OP_ADD}
-	return v.then(append(data.value().load(add.SrcRegData), add)...)
+	return v.changeMap(name, unix.NFT_DYNSET_OP_ADD, data)
+}
+
+// DeleteFromMap is "delete @name { value : data }". The kernel requires the data, but ignores it.
+func (v Value) DeleteFromMap(name string, data Operand) Expr {
+	return v.changeMap(name, dynsetDelete, data)
+}
+
+func (v Value) changeMap(name string, operation uint32, data Operand) Expr {
+	change := &expr.Dynset{SrcRegKey: firstRegister, SrcRegData: unix.NFT_REG_3, SetName: name, Operation: operation}
+	return v.then(append(data.value().load(change.SrcRegData), change)...)
 }
 
 // UpdateIn is "update @set { value timeout T }", which also restarts the timeout of an existing element.
@@ -135,9 +144,11 @@ func (v Value) UpdateIn(set string, timeout time.Duration) Expr {
 	return v.change(set, unix.NFT_DYNSET_OP_UPDATE, timeout)
 }
 
+// dynsetDelete is NFT_DYNSET_OP_DELETE, since Linux 5.4.
+const dynsetDelete = 2
+
 // DeleteFrom is "delete @set { value }".
 func (v Value) DeleteFrom(set string) Expr {
-	const dynsetDelete = 2 // NFT_DYNSET_OP_DELETE, since Linux 5.4.
 	return v.change(set, dynsetDelete, DefaultTimeout)
 }
 
