@@ -77,10 +77,11 @@ func (s Suspicion) endOf(step int, begun, now time.Duration) time.Duration {
 }
 
 func (s Suspicion) awaitsReference(targets []netip.Addr, found Result) bool {
-	probed := slices.ContainsFunc(s.References, func(host netip.Addr) bool { return slices.Contains(targets, host) })
+	// The hosts may be on another link than the targets.
+	probed := func(host netip.Addr) bool { return slices.Contains(targets, host) }
 	answered := func(target netip.Addr) bool { return len(found.Answers[target]) > 0 }
-	lacksAny := probed && len(found.Answers) == 0
-	lacksRouter := len(s.Routers) > 0 && !slices.ContainsFunc(s.Routers, answered) && !slices.ContainsFunc(s.Suspect, answered)
+	lacksAny := slices.ContainsFunc(s.References, probed) && len(found.Answers) == 0
+	lacksRouter := slices.ContainsFunc(s.Routers, probed) && !slices.ContainsFunc(s.Routers, answered) && !slices.ContainsFunc(s.Suspect, answered)
 	lacksReply := lacksAny || lacksRouter
 	return lacksReply && found.Ended < found.Begun+probeTimeout
 }

@@ -72,3 +72,17 @@ func TestConfirmWaitsForASlowRouter(t *testing.T) {
 		}
 	})
 }
+
+// A secondary link gets the same Suspicion as the primary one, but only a VIP as its target.
+func TestConfirmAwaitsNoRouterOnAnotherLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const timeout = 10 * time.Millisecond
+		f := newFixture(t)
+		start := time.Now()
+		suspicion := Suspicion{Suspect: []netip.Addr{vip4b}, Routers: []netip.Addr{router4}, Timeout: timeout}
+		_, err := f.Confirm(t.Context(), []netip.Addr{vip4}, suspicion)
+		if took := time.Since(start); took != timeout || err != nil {
+			t.Errorf("the probe took %s, want %s: %v", took, timeout, err)
+		}
+	})
+}
