@@ -177,7 +177,7 @@ func (p *Prober) probe(ctx context.Context, network Network, node string) (map[i
 	if len(targets) == 0 {
 		return nil, nil
 	}
-	found, proof, err := p.exchange(ctx, network, peer, targets, references, addressesOf(routers))
+	found, proof, err := p.exchange(ctx, network, peer, targets, references, routers)
 	if err != nil {
 		return nil, err
 	}
@@ -221,10 +221,16 @@ func (p *Prober) affectedVIPs(node string) map[int]netip.Addr {
 // exchange sends the requests of a probe. Answers above ARP are not queued during a pause of this process, so a
 // probe that needs them must be free of pauses.
 func (p *Prober) exchange(
-	ctx context.Context, network Network, peer peers.Peer, targets, references, routers []netip.Addr,
+	ctx context.Context, network Network, peer peers.Peer, targets, references []netip.Addr, routers []reference,
 ) (neighbor.Result, proof, error) {
 	m, _ := p.env.Peers().Gossip.Member(peer.Node)
-	suspicion := neighbor.Suspicion{Suspect: peer.Addresses(), References: references, Routers: routers, Timeout: m.State.ProbeTime()}
+	suspicion := neighbor.Suspicion{Suspect: peer.Addresses(), References: references, Timeout: m.State.ProbeTime()}
+	if anyHasAnswered(routers) {
+		suspicion.Routers = addressesOf(routers)
+	} else {
+		// Their silence prevents no takeover, so it must not delay one.
+		suspicion.References = slices.Concat(references, addressesOf(routers))
+	}
 	if m.Suspected().Is(liveness.Overdue, liveness.Silent) && !peer.OtherRack {
 		found, err := network.Confirm(ctx, targets, suspicion)
 		return found, proof{spared: true}, err

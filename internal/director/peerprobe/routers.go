@@ -31,6 +31,11 @@ func addressesOf(hosts []reference) (addrs []netip.Addr) {
 	return addrs
 }
 
+// anyHasAnswered takes the result of Prober.routers.
+func anyHasAnswered(routers []reference) bool {
+	return len(routers) > 0 && !routers[0].answeredAt.IsZero()
+}
+
 // assessRouters takes the result of Prober.routers from before the probe.
 func assessRouters(routers []reference, found neighbor.Result) election.Routers {
 	switch {
@@ -38,7 +43,7 @@ func assessRouters(routers []reference, found neighbor.Result) election.Routers 
 		return election.NoRouter
 	case countAnswered(found, addressesOf(routers)) > 0:
 		return election.RouterReplied
-	case routers[0].answeredAt.IsZero():
+	case !anyHasAnswered(routers):
 		return election.RoutersUnheard
 	default:
 		return election.RoutersSilent
@@ -48,6 +53,5 @@ func assessRouters(routers []reference, found neighbor.Result) election.Routers 
 // RoutersSilent reports whether the routers have answered before, but missed the last two routine probes.
 func (p *Prober) RoutersSilent() bool {
 	routers := p.routers()
-	answered := len(routers) > 0 && !routers[0].answeredAt.IsZero()
-	return answered && time.Since(routers[0].answeredAt) > 2*maxReferenceInterval+time.Second
+	return anyHasAnswered(routers) && time.Since(routers[0].answeredAt) > 2*maxReferenceInterval+time.Second
 }

@@ -1,12 +1,16 @@
 package peerprobe
 
 import (
+	"context"
 	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
 	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 func TestASilentRouterIsNeverForgotten(t *testing.T) {
@@ -36,4 +40,39 @@ func TestASilentRouterIsNeverForgotten(t *testing.T) {
 			}
 		}
 	})
+}
+
+// confirmSpy records the Suspicion of the last probe.
+type confirmSpy struct {
+	*fixture
+	suspicion neighbor.Suspicion
+}
+
+func (s *confirmSpy) Confirm(ctx context.Context, targets []netip.Addr, suspicion neighbor.Suspicion) (neighbor.Result, error) {
+	s.suspicion = suspicion
+	return s.Probe(ctx, targets)
+}
+
+// A takeover does not need the reply of a router that has never answered.
+func TestOnlyARouterThatHasAnsweredProlongsAProbe(t *testing.T) {
+	for _, hasAnswered := range []bool{false, true} {
+		f := newFixture()
+		f.env.Peers().Gossip.Members[0].Liveness = liveness.Status{State: liveness.Overdue}
+		f.cfg.Routers = func() []netip.Addr { return []netip.Addr{gateway} }
+		f.answers = answers{server: {otherMAC}}
+		if hasAnswered {
+			f.answers[gateway] = f.answers[server]
+		}
+		f.probeReferences(t.Context(), f)
+		spy := &confirmSpy{fixture: f}
+		if _, err := f.probe(t.Context(), spy, "lb-2"); err != nil {
+			t.Fatal(err)
+		}
+		awaited := slices.Contains(spy.suspicion.Routers, gateway)
+		// Any other target gets requests even if the suspect answers.
+		spared := slices.Contains(spy.suspicion.References, gateway)
+		if awaited != hasAnswered || !spared {
+			t.Errorf("the router has answered: %t, but the probe is %+v", hasAnswered, spy.suspicion)
+		}
+	}
 }
