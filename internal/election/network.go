@@ -98,7 +98,7 @@ func (n *Network) record(p NetworkProbe, pausedAt time.Time) bool {
 	trackSince(&s.NodeSince, p.nodeDown(), p.End)
 	trackSince(&s.VIPSince, !p.VIPReplied, p.Start)
 	trackSince(&s.IsolatedSince, p.isolated(), p.Start)
-	trackSince(&s.RoutersSince, p.Routers.missing(), p.Start)
+	trackSince(&s.RoutersSince, p.missesRouters(), p.Start)
 	trackSince(&s.RouterReachedSince, p.Routers == RouterReplied, p.End)
 	n.Probe = p
 	return true

@@ -26,8 +26,11 @@ const (
 	routerReturnTime = 2 * slowProbeInterval
 )
 
-// missing reports whether the node has routers, and none replied.
-func (r Routers) missing() bool { return r == RoutersUnheard || r == RoutersSilent }
+// missesRouters reports whether the node has routers, and none replied. If none ever has, and the probed director
+// replies, the likely cause is an obsolete route and not a partition.
+func (p NetworkProbe) missesRouters() bool {
+	return p.Routers == RoutersSilent || p.Routers == RoutersUnheard && !p.NodeReplied
+}
 
 // lostRouters reports whether a holder may be on the wrong side of a partition: gossip has lost a candidate,
 // and the routers do not reply. Other reference hosts prove nothing, because a switch can cut them off together

@@ -66,7 +66,9 @@ type host struct {
 	known map[string]bool
 	// losesProbes drops the probes between this director and the others.
 	losesProbes bool
-	retractions int
+	// obsoleteRoute means that the node's only next hop does not exist.
+	obsoleteRoute bool
+	retractions   int
 }
 
 // record is the last gossip message from a peer.
@@ -239,6 +241,9 @@ func (p *participant) fillReplies(s *NetworkProbe) {
 		}
 	}
 	p.probeNeighbors(s)
+	if p.host.obsoleteRoute {
+		s.Routers = RoutersUnheard
+	}
 	for i, m := range w.nodes {
 		if m == p.node {
 			continue
