@@ -44,11 +44,26 @@ func (v *View) rebootWait() time.Time {
 	switch {
 	case !v.Own.Rebooted, alone, !v.Now.Before(deadline):
 		return time.Time{}
-	case !v.Self.Candidate || v.Self.PeersUnknown:
+	case v.Self.PeersUnknown:
+		return deadline
+	case v.Self.Candidate:
+		return v.PeerReports.startupWait(v.Now, v.Own.CandidateSince)
+	case v.PeerReports.any(PeerReport.canTakeOver), v.PeerReports.any(PeerReport.claims):
 		return deadline
 	default:
-		return v.PeerReports.startupWait(v.Now, v.Own.CandidateSince)
+		return earlier(deadline, unheardPeerWait(v))
 	}
+}
+
+// unheardPeerWait returns until when the peers that gossip does not reach may take the Lease, or zero. If no peer
+// can serve, a director that is no candidate is better than none: one pending health check does not affect its other VIPs.
+func unheardPeerWait(v *View) time.Time {
+	unheard := func(p Peer) bool { return !v.PeerReports.find(p.Node).live() }
+	until := later(v.Lease.ChangedAt, v.Own.PeersKnownSince).Add(v.Lease.durationOr(v.LeaseDuration))
+	if !slices.ContainsFunc(v.Peers, unheard) || !v.Now.Before(until) {
+		return time.Time{}
+	}
+	return until
 }
 
 func (v *View) decideRebooted() Decision {

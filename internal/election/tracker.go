@@ -60,6 +60,7 @@ func (t *tracker) decide(now time.Time) Decision {
 		}
 	}
 	trackSince(&own.CandidateSince, t.self.Candidate, now)
+	trackSince(&own.PeersKnownSince, !t.self.PeersUnknown, now)
 	trackSince(&own.Moves.ImpairedSince, t.self.Impaired && v.ranking().hasUnimpairedCandidate(), now)
 	trackSince(&own.APIPartitionSince, t.contact.unreachable() && v.PeerReports.candidateReachesAPI(), now)
 	v.Own = *own

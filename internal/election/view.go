@@ -109,6 +109,8 @@ type Own struct {
 	// ClaimedEpoch is the epoch of the Claim that this director currently publishes, or zero.
 	ClaimedEpoch   int64
 	CandidateSince time.Time
+	// PeersKnownSince is when Local.PeersUnknown ended.
+	PeersKnownSince time.Time
 	// LeaseSeenAt is when the Lease was first observed after the last failed request. A later
 	// change of the Lease shows that its holder is alive.
 	LeaseSeenAt time.Time
