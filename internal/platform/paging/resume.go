@@ -33,7 +33,10 @@ const (
 	restoreOutage = 10 * time.Second
 )
 
-var errNoResponse = errors.New("the request timed out, or its connection was closed")
+var (
+	errNoResponse      = errors.New("the request timed out, or its connection was closed")
+	errPossibleRestore = apierrors.NewResourceExpired("etcd may have been restored")
+)
 
 // resumer is the source of an informer, which makes one call at a time.
 type resumer struct {
@@ -86,7 +89,14 @@ func (r *resumer) resume(ctx context.Context, options metav1.ListOptions) (watch
 	retries := newRetrier()
 	failures, outageStart := 0, time.Now()
 	for {
-		stream, err := r.open(ctx, options)
+		observed, requests := observeSilence(ctx)
+		stream, err := r.open(observed, options)
+		if requests.sawOutage() {
+			if err == nil {
+				stream.Stop()
+			}
+			return nil, errPossibleRestore
+		}
 		if err == nil || isUnknownVersion(err) || !retries.wait(ctx, err) {
 			return stream, err
 		}
@@ -94,11 +104,15 @@ func (r *resumer) resume(ctx context.Context, options metav1.ListOptions) (watch
 		if apierrors.IsTooManyRequests(err) { // The API server runs, and a list would add to its load.
 			failures, outageStart = 0, time.Now()
 		}
-		// A single request can time out on one dead API server of several.
-		if failures > 1 && time.Since(outageStart) >= restoreOutage {
-			return nil, apierrors.NewResourceExpired("etcd may have been restored")
+		if isOutage(failures, outageStart) {
+			return nil, errPossibleRestore
 		}
 	}
+}
+
+// isOutage ignores a single failure, because a request can time out on one dead API server of several.
+func isOutage(failures int, start time.Time) bool {
+	return failures > 1 && time.Since(start) >= restoreOutage
 }
 
 func isUnknownVersion(err error) bool {
