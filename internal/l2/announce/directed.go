@@ -3,6 +3,7 @@ package announce
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
@@ -14,6 +15,9 @@ const (
 	// nodeCopyTimeout is how long after a VIP's first announcement its copies for nodes may start. By then, a node
 	// has found the new MAC address itself: see announceOffsets.
 	nodeCopyTimeout = 40 * time.Second
+	// maxNodeBroadcasts bounds the copies of one takeover and family for nodes whose MAC address is unknown. Every host
+	// must process those, and a switch that suppresses ARP answers them itself.
+	maxNodeBroadcasts = 2048
 )
 
 // directedQueue holds the directed announcements that are still unsent. They have a queue of their
@@ -22,18 +26,47 @@ const (
 type directedQueue struct {
 	// These are in order of precedence. Every node uses the API server's VIP, but most have cached no other.
 	// A VIP that still waits in a queue is not added again, so a large takeover sends nodes few repetitions.
-	clients, controlPlane, nodes targetQueue
+	clients, controlPlane, nodes4, nodes6 targetQueue
 
 	neighbors Neighbors
 	table     map[netip.Addr]ethernet.MAC
 	listedAt  time.Time
 }
 
+func (a *Announcer) newDirectedQueue() *directedQueue {
+	q := &directedQueue{clients: newTargetQueue(a.directedTargets), controlPlane: newTargetQueue(a.nodeTargets), neighbors: a.cfg.Neighbors}
+	nodeTargets := func(vip netip.Addr) []target { return q.limitBroadcasts(vip, a.nodeTargets(vip)) }
+	q.nodes4 = newTargetQueue(nodeTargets)
+	q.nodes6 = newTargetQueue(nodeTargets)
+	return q
+}
+
+// nodes returns the queue for the nodes of a VIP's family.
+func (q *directedQueue) nodes(vip netip.Addr) *targetQueue {
+	if vip.Is4() {
+		return &q.nodes4
+	}
+	return &q.nodes6
+}
+
+// limitBroadcasts removes the nodes without a neighbor entry after maxNodeBroadcasts.
+func (q *directedQueue) limitBroadcasts(vip netip.Addr, nodes []target) []target {
+	if q.nodes(vip).broadcasts < maxNodeBroadcasts {
+		return nodes
+	}
+	return slices.DeleteFunc(nodes, func(node target) bool { return !q.table[node.addr].IsUnicast() })
+}
+
 // pending reports whether next may be called.
 func (q *directedQueue) pending() bool { return q.firstPending() != nil }
 
 func (q *directedQueue) firstPending() *targetQueue {
-	for _, queue := range []*targetQueue{&q.clients, &q.controlPlane, &q.nodes} {
+	// The few VIPs of one family must not wait for the many of the other.
+	shorter, longer := &q.nodes4, &q.nodes6
+	if len(longer.vips) < len(shorter.vips) {
+		shorter, longer = longer, shorter
+	}
+	for _, queue := range []*targetQueue{&q.clients, &q.controlPlane, shorter, longer} {
 		if queue.pending() {
 			return queue
 		}
@@ -48,6 +81,9 @@ func (q *directedQueue) next(ctx context.Context, now time.Time) (netip.Addr, ta
 	from.targets = from.targets[1:]
 	if to.mac.IsZero() && q.neighbors != nil {
 		to.mac = q.lookup(ctx, to.addr, now)
+	}
+	if to.mac.IsZero() {
+		from.broadcasts++
 	}
 	return from.current, to
 }
@@ -72,6 +108,8 @@ type targetQueue struct {
 	// targets are the remaining recipients for the current VIP.
 	current netip.Addr
 	targets []target
+	// broadcasts counts the recipients without a known MAC address since the queue was last empty.
+	broadcasts int
 }
 
 func newTargetQueue(targetsOf func(netip.Addr) []target) targetQueue {
@@ -79,6 +117,9 @@ func newTargetQueue(targetsOf func(netip.Addr) []target) targetQueue {
 }
 
 func (q *targetQueue) add(vip netip.Addr) {
+	if len(q.vips) == 0 && len(q.targets) == 0 {
+		q.broadcasts = 0
+	}
 	if !q.queued[vip] {
 		q.queued[vip] = true
 		q.vips = append(q.vips, vip)

@@ -60,26 +60,28 @@ func (b *fixture) informedNodes(nodes []netip.Addr) map[netip.Addr]int {
 
 func TestEveryNodeLearnsOfEveryMovedVIP(t *testing.T) {
 	for name, tc := range map[string]struct {
-		nodes, held, moved int
-		within             time.Duration
+		nodes, unknown, held, moved int
+		within                      time.Duration
 	}{
-		"34 of 34 VIPs": {nodes: 30, held: 34, moved: 34, within: 1500 * time.Millisecond},
-		"35 of 35 VIPs": {nodes: 30, held: 35, moved: 35, within: 1500 * time.Millisecond},
-		"1 of 35 VIPs":  {nodes: 30, held: 35, moved: 1, within: 50 * time.Millisecond},
-		"500 nodes":     {nodes: 500, held: 20, moved: 20, within: 11 * time.Second},
+		"34 of 34 VIPs":        {nodes: 30, held: 34, moved: 34, within: 1500 * time.Millisecond},
+		"35 of 35 VIPs":        {nodes: 30, held: 35, moved: 35, within: 1500 * time.Millisecond},
+		"1 of 35 VIPs":         {nodes: 30, held: 35, moved: 1, within: 50 * time.Millisecond},
+		"500 nodes":            {nodes: 500, held: 20, moved: 20, within: 11 * time.Second},
+		"few neighbor entries": {nodes: 500, unknown: 450, held: 20, moved: 20, within: 4 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := startFixture(t, nil)
 				nodes, vips := consecutive("198.18.0.1", tc.nodes), consecutive("198.19.0.1", tc.held)
+				known := nodes[:tc.nodes-tc.unknown]
+				b := startFixture(t, func(c *Config) { c.Neighbors = tableOf(known) })
 				b.SetNodes(nodes)
 				b.SetVIPs(vips)
 				b.SetActive(vips[:tc.moved])
 				b.advance(tc.within)
-				informed := b.informedNodes(nodes)
+				informed := b.informedNodes(known)
 				for _, vip := range vips[:tc.moved] {
-					if informed[vip] != tc.nodes {
-						t.Fatalf("%d of %d nodes were sent %s", informed[vip], tc.nodes, vip)
+					if informed[vip] != len(known) {
+						t.Fatalf("%d of %d nodes were sent %s", informed[vip], len(known), vip)
 					}
 				}
 			})
@@ -91,7 +93,10 @@ func TestLargeTakeoverStartsWithTheAPIServerAndEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes, vips := consecutive("198.18.0.1", 600), consecutive("198.19.0.1", 100)
 		controlPlane := vips[len(vips)-1]
-		b := startFixture(t, func(c *Config) { c.ControlPlane = controlPlane })
+		b := startFixture(t, func(c *Config) {
+			c.ControlPlane = controlPlane
+			c.Neighbors = tableOf(nodes)
+		})
 		b.SetNodes(nodes)
 		b.SetVIPs(vips)
 		b.SetActive(vips)

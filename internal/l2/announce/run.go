@@ -32,12 +32,7 @@ func (a *Announcer) Run(ctx context.Context) error {
 	sockets := newSocketManager(a.network, a, a.wake)
 	defer func() { a.report(sockets.close()) }()
 	pacer := &pacer{spacing: a.cfg.Spacing}
-	directed := &directedQueue{
-		clients:      newTargetQueue(a.directedTargets),
-		controlPlane: newTargetQueue(a.nodeTargets),
-		nodes:        newTargetQueue(a.nodeTargets),
-		neighbors:    a.cfg.Neighbors,
-	}
+	directed := a.newDirectedQueue()
 	timer := time.NewTimer(untilEvent)
 	defer timer.Stop()
 	for ctx.Err() == nil {
@@ -172,7 +167,7 @@ func (a *Announcer) sendScheduled(now time.Time, directed *directedQueue) error 
 	case vip == a.cfg.ControlPlane:
 		directed.controlPlane.add(vip)
 	default:
-		directed.nodes.add(vip)
+		directed.nodes(vip).add(vip)
 	}
 	return nil
 }
