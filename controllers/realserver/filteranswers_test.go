@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -22,26 +21,7 @@ import (
 
 // The conditions of IPv4 Services depend on the reason AnswersLost, and an IPv6 filter does not concern them.
 func TestIPv6FilterDoesNotHideLostAnswers(t *testing.T) {
-	web := pod("web", "web")
-	web.Status.PodIPs = append(web.Status.PodIPs, corev1.PodIP{IP: "fd00:1::1"})
-	f, h := routedFixture(t, web)
-	p, director := pool(), &v1alpha1.Director{}
-	director.Name = "node-b"
-	for object, change := range map[client.Object]func(){
-		p:        func() { p.Spec.Allow[0].Addresses = append(p.Spec.Allow[0].Addresses, "2001:db8::/64") },
-		director: func() { director.Status.Addresses = append(director.Status.Addresses, "2001:db8::250/64") },
-	} {
-		if err := f.api.Get(t.Context(), client.ObjectKeyFromObject(object), object); err != nil {
-			t.Fatal(err)
-		}
-		change()
-		if err := f.api.Update(t.Context(), object); err != nil {
-			t.Fatal(err)
-		}
-	}
-	f.create(selectorServer("web6", "web", "2001:db8::1"))
-	// The node is behind a router, so both families arrive through tunnels.
-	f.addresses = []netip.Prefix{netip.MustParsePrefix("198.51.100.31/24"), netip.MustParsePrefix("2001:db8:1::31/64")}
+	f, h := tunneledFixture(t)
 	kernel := &fakeConnections{}
 	f.controller.Forwarder.Connections = kernel
 	f.controller.Forwarder.Replies = &fakeReplies{filters: map[string]string{netstate.TunnelLink6: "IPv6_rpfilter"}}

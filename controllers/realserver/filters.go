@@ -10,6 +10,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/egress"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
@@ -18,6 +19,14 @@ const (
 	filterPollInterval = 30 * time.Second
 	// newArrivalInterval applies while an Arrival has not been examined.
 	newArrivalInterval = 5 * time.Second
+)
+
+// Reading that many chains can take seconds, for which changes of pods must not wait.
+const (
+	// maxReadWait is how long a poll waits for the read that it starts.
+	maxReadWait = 100 * time.Millisecond
+	// pendingReadInterval is how often later polls look for its result.
+	pendingReadInterval = time.Second
 )
 
 // Arrival is IPv6 traffic for the node's pods that arrives on one of Replies.Uplinks, or on netstate.TunnelLink6.
@@ -33,6 +42,8 @@ type Arrival struct {
 // firewall only while they arrive through a tunnel, or on another interface than that of the default route.
 type filterMonitor struct {
 	lastPoll time.Time
+	// pending receives the next value of found. It is nil unless a read is in progress.
+	pending chan map[Arrival]telemetry.Filter
 	// found has the last result of Replies.Filters.
 	found map[Arrival]telemetry.Filter
 	// services has the filter of each affected VIP, and egress the problem of each VirtualServer's egress.
@@ -49,9 +60,14 @@ func (m *filterMonitor) poll(
 		*m = filterMonitor{}
 		return 0
 	}
-	if !now.Before(m.nextPoll(arrivals)) {
+	if m.pending == nil && !now.Before(m.nextPoll(arrivals)) {
+		m.startRead(ctx, replies, arrivals)
+	}
+	select {
+	case m.found = <-m.pending:
+		m.pending = nil
 		m.lastPoll = now
-		m.read(ctx, replies, arrivals)
+	default:
 	}
 	m.services = filtersByVIP(arrivals, m.found)
 	m.egress = map[types.NamespacedName]string{}
@@ -59,6 +75,9 @@ func (m *filterMonitor) poll(
 		if filter := m.found[a]; a.Egress && filter.DropsAll() {
 			m.egress[outgoing.Owners[a.Service.Key.Addr]] = filter.Message
 		}
+	}
+	if m.pending != nil {
+		return pendingReadInterval
 	}
 	return m.nextPoll(arrivals).Sub(now)
 }
@@ -72,20 +91,35 @@ func (m *filterMonitor) nextPoll(arrivals []Arrival) time.Time {
 	return m.lastPoll.Add(filterPollInterval)
 }
 
-// read keeps the previous results if it fails.
-func (m *filterMonitor) read(ctx context.Context, replies Replies, arrivals []Arrival) {
+// startRead returns when pending has the result, or after maxReadWait.
+func (m *filterMonitor) startRead(ctx context.Context, replies Replies, arrivals []Arrival) {
+	previous := m.found
+	result := make(chan map[Arrival]telemetry.Filter, 1)
+	done := wakeup.NewSignal()
+	go func() {
+		result <- readFilters(ctx, replies, arrivals, previous)
+		done.Notify()
+	}()
+	m.pending = result
+	wakeup.Wait(ctx, done, maxReadWait)
+}
+
+// readFilters keeps the previous results if it fails.
+func readFilters(
+	ctx context.Context, replies Replies, arrivals []Arrival, previous map[Arrival]telemetry.Filter,
+) map[Arrival]telemetry.Filter {
 	filters, err := replies.Filters(ctx, arrivals)
 	if err != nil {
 		log.FromContext(ctx).Error(err, "Failed to search the firewall for a reverse path filter")
 	}
 	found := make(map[Arrival]telemetry.Filter, len(arrivals))
 	for i, a := range arrivals {
-		found[a] = m.found[a]
+		found[a] = previous[a]
 		if err == nil {
 			found[a] = filters[i]
 		}
 	}
-	m.found = found
+	return found
 }
 
 // filtersByVIP returns the worst filter among the services of each VIP. It is uncertain if some of them may pass.

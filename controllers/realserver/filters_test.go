@@ -12,6 +12,16 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
+// pollUntilRead is poll for a machine on which even a fake firewall can exceed maxReadWait.
+func pollUntilRead(t *testing.T, m *filterMonitor, replies Replies, hop netstate.LastHop, outgoing egress.Node, now time.Time) time.Duration {
+	for {
+		if wait := m.poll(t.Context(), replies, hop, outgoing, now); m.pending == nil {
+			return wait
+		}
+		time.Sleep(time.Millisecond)
+	}
+}
+
 func TestFilterMonitor(t *testing.T) {
 	vip4, vip6 := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")
 	mail := types.NamespacedName{Name: "mail"}
@@ -43,8 +53,8 @@ func TestFilterMonitor(t *testing.T) {
 			replies.filters[netstate.OwnPodsEnd] = c.ownPods
 			var m filterMonitor
 			now := time.Now()
-			m.poll(t.Context(), replies, hop, outgoing, now)
-			wait := m.poll(t.Context(), replies, hop, outgoing, now.Add(time.Second))
+			pollUntilRead(t, &m, replies, hop, outgoing, now)
+			wait := pollUntilRead(t, &m, replies, hop, outgoing, now.Add(time.Second))
 			if m.services[c.vip] != c.services || m.egress[mail] != c.egress {
 				t.Errorf("services: %v, egress: %q; want %v and %q", m.services, m.egress[mail], c.services, c.egress)
 			}
@@ -52,7 +62,7 @@ func TestFilterMonitor(t *testing.T) {
 				t.Errorf("the firewall was read %d times, and is due in %s", replies.reads, wait)
 			}
 			clear(replies.filters)
-			m.poll(t.Context(), replies, hop, outgoing, now.Add(time.Second+wait))
+			pollUntilRead(t, &m, replies, hop, outgoing, now.Add(time.Second+wait))
 			if len(m.services) > 0 || m.egress[mail] != "" {
 				t.Errorf("a removed filter is still reported: %+v", m)
 			}
@@ -69,14 +79,14 @@ func TestFilterAffectsOnlyItsVIP(t *testing.T) {
 	replies := &fakeReplies{filters: map[string]string{netstate.TunnelLink6: "tunnel"}}
 	var m filterMonitor
 	now := time.Now()
-	m.poll(t.Context(), replies, hop, egress.Node{}, now)
+	pollUntilRead(t, &m, replies, hop, egress.Node{}, now)
 	if len(m.services) != 1 || !m.services[tunneled].DropsAll() {
 		t.Errorf("filters = %v, want one for %s", m.services, tunneled)
 	}
 
 	hop.Tunneled[adjacent] = 1400
-	wait := m.poll(t.Context(), replies, hop, egress.Node{}, now)
-	m.poll(t.Context(), replies, hop, egress.Node{}, now.Add(wait))
+	wait := pollUntilRead(t, &m, replies, hop, egress.Node{}, now)
+	pollUntilRead(t, &m, replies, hop, egress.Node{}, now.Add(wait))
 	if len(m.services) != 2 || wait != newArrivalInterval || replies.reads != 2 {
 		t.Errorf("after %s and %d reads, filters = %v, want both", wait, replies.reads, m.services)
 	}

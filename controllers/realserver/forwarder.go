@@ -51,6 +51,7 @@ type Replies interface {
 	// LinkOf returns the one of Uplinks that has an address of the node, or "".
 	LinkOf(netip.Addr) string
 	// Filters returns the reverse path filter that drops the packets of remote hosts for each Arrival, or the zero Filter.
+	// It runs concurrently with the other methods.
 	Filters(context.Context, []Arrival) ([]telemetry.Filter, error)
 }
 
