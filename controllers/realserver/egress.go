@@ -106,9 +106,9 @@ func (f *Forwarder) planEgress(ctx context.Context, in *inputs, hop netstate.Las
 		view.Addresses = append(view.Addresses, prefix.Addr())
 	}
 	view.Mark = func(own netip.Addr) uint32 { return f.markFor(hop, own) }
-	view.Obstacle = func(pool string, vip netip.Addr) string {
+	view.Obstacle = func(vs *v1alpha1.VirtualServer, vip netip.Addr) string {
 		f.monitors.cilium.poll(ctx, f.Live, f.Now())
-		return cmp.Or(f.monitors.cilium.problem, e.Node.Obstacle(), in.directorsObstacle(pool, vip))
+		return cmp.Or(f.monitors.cilium.problem, e.Node.Obstacle(), in.directorsObstacle(vs, vip))
 	}
 	node := egress.ForNode(e.grants, view)
 	if len(node.Owners) > 0 {

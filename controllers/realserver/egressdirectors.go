@@ -12,8 +12,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
-// directorsObstacle returns why the directors of a pool would drop the replies to a VIP, or "".
-func (in *inputs) directorsObstacle(name string, vip netip.Addr) string {
+// directorsObstacle returns why the directors would drop the replies to a VIP of a VirtualServer, or "".
+func (in *inputs) directorsObstacle(vs *v1alpha1.VirtualServer, vip netip.Addr) string {
+	name := vs.Spec.DirectorPoolName
 	var directors []*v1alpha1.Director
 	for i := range in.directors {
 		if d := &in.directors[i]; d.Spec.DirectorPoolName == name && mayForward(d) {
@@ -27,7 +28,7 @@ func (in *inputs) directorsObstacle(name string, vip netip.Addr) string {
 			spec = pool.Spec
 		}
 	}
-	return cmp.Or(olderDirector(directors), unableDirector(directors, &spec, vip))
+	return cmp.Or(olderDirector(directors), unableDirector(directors, &spec, vs, vip))
 }
 
 func olderDirector(directors []*v1alpha1.Director) string {
@@ -40,21 +41,48 @@ func olderDirector(directors []*v1alpha1.Director) string {
 }
 
 // unableDirector describes a director that gets the replies to a VIP and lacks a module to return them. A standby
-// counts only if BGP advertises the VIP, or if no director is able.
+// counts only if routers may spread the VIP, or if no director is able.
 // Otherwise adding one would take the VIP from working pods.
-func unableDirector(directors []*v1alpha1.Director, pool *v1alpha1.DirectorPoolSpec, vip netip.Addr) string {
+func unableDirector(directors []*v1alpha1.Director, pool *v1alpha1.DirectorPoolSpec, vs *v1alpha1.VirtualServer, vip netip.Addr) string {
 	anyAble := slices.ContainsFunc(directors, func(d *v1alpha1.Director) bool { return missingForEgress(d, vip) == "" })
 	group := int32(election.GroupOf(vip, int(pool.Election.Groups)))
-	advertised := pool.BGP != nil && parsed.RoutePolicy(pool.BGP, vip).Announce != v1alpha1.AnnounceL2
+	spread := maySpread(pool.BGP, vs, vip)
+	// A router that has only an aggregate uses the active director of group 0.
+	aggregated := parsed.RoutePolicy(pool.BGP, vip).Aggregate != nil
+	attractsVIP := func(g v1alpha1.GroupStatus) bool { return g.Group == group || aggregated && g.Group == 0 }
 	for _, d := range directors {
-		active := slices.ContainsFunc(d.Status.Groups, func(g v1alpha1.GroupStatus) bool { return g.Group == group })
-		getsReplies := active || advertised || !anyAble
+		active := slices.ContainsFunc(d.Status.Groups, attractsVIP)
+		getsReplies := active || spread || !anyAble
 		if module := missingForEgress(d, vip); module != "" && getsReplies {
 			return fmt.Sprintf("director %s cannot return replies for %s, because its kernel lacks %s; pods keep their usual address",
 				d.Name, vip, module)
 		}
 	}
 	return ""
+}
+
+// maySpread reports whether routers may send the packets for a VIP to standbys. They prefer the active director's
+// route unless plan.Desired.Spreads, which needs a stateless scheduler.
+func maySpread(bgp *v1alpha1.BGP, vs *v1alpha1.VirtualServer, vip netip.Addr) bool {
+	getsRoute := func(peer v1alpha1.BGPPeer) bool { return mayReceiveFamily(peer, vip) }
+	if bgp == nil || parsed.RoutePolicy(bgp, vip).Announce == v1alpha1.AnnounceL2 || !slices.ContainsFunc(bgp.Peers, getsRoute) {
+		return false
+	}
+	server, err := parsed.Parse(vs)
+	return err != nil || server.Service.Stateless()
+}
+
+// mayReceiveFamily reports whether a peer may receive routes in the family of a VIP.
+func mayReceiveFamily(peer v1alpha1.BGPPeer, vip netip.Addr) bool {
+	if len(peer.Families) == 0 {
+		// A peer without an address is the default gateway, of either family.
+		addr, err := netip.ParseAddr(string(peer.Address))
+		return err != nil || addr.Is4() == vip.Is4()
+	}
+	if vip.Is4() {
+		return slices.Contains(peer.Families, v1alpha1.BGPFamilyIPv4)
+	}
+	return slices.Contains(peer.Families, v1alpha1.BGPFamilyIPv6)
 }
 
 // missingForEgress returns a module that a director needs for the replies to a VIP and reports as missing, or "".

@@ -24,6 +24,15 @@ func TestEgressNeedsDirectorsThatReturnReplies(t *testing.T) {
 		return slimDirector(d)
 	}
 	type directors = []*v1alpha1.Director
+	unableStandby := directors{director(active), director(standby, dup4, dup6)}
+	peering := func(address v1alpha1.IPAddress, families ...v1alpha1.BGPFamily) *v1alpha1.BGP {
+		return &v1alpha1.BGP{Peers: []v1alpha1.BGPPeer{{Address: address, Families: families}}}
+	}
+	aggregating := &v1alpha1.BGP{Ranges: []v1alpha1.BGPRange{
+		{Addresses: []v1alpha1.AddressRange{"192.0.2.0/24"}, Aggregate: &v1alpha1.BGPAggregate{IPv4PrefixLength: 24}},
+	}}
+	vs := selectorServer("mail", "mail", "192.0.2.1", "2001:db8::1")
+	vs.Spec.Scheduler = v1alpha1.SchedulerMaglevHashing
 	for name, c := range map[string]struct {
 		directors directors
 		bgp       *v1alpha1.BGP
@@ -39,12 +48,16 @@ func TestEgressNeedsDirectorsThatReturnReplies(t *testing.T) {
 		"only the active is able":      {directors{director(active), director(standby, dup4, dup6)}, nil, "", ""},
 		"during a handover":            {directors{director(standby), director(standby), director(standby, dup4, dup6)}, nil, "", ""},
 		"another group's is unable":    {directors{director(active), director(inOtherGroup, dup4, dup6)}, nil, "", ""},
-		"a standby with BGP is unable": {directors{director(active), director(standby, dup4)}, &v1alpha1.BGP{}, dup4, ""},
+		"a standby with BGP is unable": {directors{director(active), director(standby, dup4)}, peering(""), dup4, ""},
+		"an aggregate's is unable":     {directors{director(active), director(inOtherGroup, dup4, dup6)}, aggregating, dup4, ""},
+		"BGP with the default gateway": {unableStandby, peering(""), dup4, dup6},
+		"BGP with an IPv4 router":      {unableStandby, peering("192.0.2.254"), dup4, ""},
+		"BGP with only IPv6 routes":    {unableStandby, peering("192.0.2.254", v1alpha1.BGPFamilyIPv6), "", dup6},
 	} {
 		spec := &v1alpha1.DirectorPoolSpec{BGP: c.bgp}
 		spec.Election.Groups = 2
 		for vip, want := range map[netip.Addr]string{vip4: c.want4, vip6: c.want6} {
-			if got := unableDirector(c.directors, spec, vip); (got == "") != (want == "") || !strings.Contains(got, want) {
+			if got := unableDirector(c.directors, spec, vs, vip); (got == "") != (want == "") || !strings.Contains(got, want) {
 				t.Errorf("%s: the obstacle for %s is %q, want the module %q", name, vip, got, want)
 			}
 		}

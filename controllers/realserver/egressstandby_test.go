@@ -19,23 +19,32 @@ func (e *recordingEgress) SetPlan(plan egress.Node)                            {
 func (*recordingEgress) Obstacle() string                                      { return "" }
 func (*recordingEgress) Problem(types.NamespacedName) (reason, message string) { return "", "" }
 
-// Routers have no route to a VIP that is announced only by ARP, so its replies never reach a standby.
-func TestStandbyWithoutModulesKeepsEgressOfAVIPWithoutRoutes(t *testing.T) {
-	onlyARP := v1alpha1.BGPRange{Addresses: []v1alpha1.AddressRange{"192.0.2.0/24"}, Announce: v1alpha1.AnnounceL2}
-	for name, bgp := range map[string]*v1alpha1.BGP{
-		"a pool without BGP":       nil,
-		"a range with announce L2": {Ranges: []v1alpha1.BGPRange{onlyARP}},
+// Replies reach a standby only if routers have a route to the VIP, and do not prefer that of the active director.
+func TestStandbyWithoutModulesKeepsEgressIfItGetsNoReplies(t *testing.T) {
+	const mh, wrr = v1alpha1.SchedulerMaglevHashing, v1alpha1.SchedulerWeightedRoundRobin
+	onlyARP := []v1alpha1.BGPRange{{Addresses: []v1alpha1.AddressRange{"192.0.2.0/24"}, Announce: v1alpha1.AnnounceL2}}
+	router4 := []v1alpha1.BGPPeer{{Name: "router", Address: "192.0.2.254"}}
+	router6 := []v1alpha1.BGPPeer{{Name: "router", Address: "2001:db8::fe"}}
+	for name, c := range map[string]struct {
+		bgp       *v1alpha1.BGP
+		scheduler v1alpha1.Scheduler
+	}{
+		"a pool without BGP":               {nil, mh},
+		"a range with announce L2":         {&v1alpha1.BGP{Peers: router4, Ranges: onlyARP}, mh},
+		"BGP only for the other family":    {&v1alpha1.BGP{Peers: router6}, mh},
+		"a scheduler that does not spread": {&v1alpha1.BGP{Peers: router4}, wrr},
 	} {
 		t.Run(name, func(t *testing.T) {
 			vs := selectorServer("mail", "mail", "192.0.2.1")
 			vs.Spec.Egress = &v1alpha1.Egress{}
+			vs.Spec.Scheduler = c.scheduler
 			f := newFixture(t, vs, pod("mail", "mail"))
 			f.addresses = []netip.Prefix{netip.MustParsePrefix("192.0.2.31/24")}
 			p := pool()
 			if err := f.api.Get(t.Context(), client.ObjectKeyFromObject(p), p); err != nil {
 				t.Fatal(err)
 			}
-			p.Spec.BGP = bgp
+			p.Spec.BGP = c.bgp
 			p.Spec.Election.Groups = 1
 			p.Spec.Egress = &v1alpha1.PoolEgress{PodNetworks: []v1alpha1.AddressRange{"10.1.0.0/16"}}
 			p.Spec.Allow[0].Egress = v1alpha1.PermissionAllowed

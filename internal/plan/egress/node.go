@@ -24,8 +24,8 @@ type View struct {
 	Endpoints map[netstate.DestinationKey]nodeplan.Endpoint
 	// Held are the previous reports. The node keeps their ports while a VirtualServer has lost its status.
 	Held map[types.NamespacedName]v1alpha1.NodeEgress
-	// Obstacle returns why the node cannot use egress from a VIP of a pool, or "".
-	Obstacle func(pool string, vip netip.Addr) string
+	// Obstacle returns why the node cannot use egress from a VIP of a VirtualServer, or "".
+	Obstacle func(vs *v1alpha1.VirtualServer, vip netip.Addr) string
 	// Mark returns the netstate.EgressSource.Mark for one of Addresses.
 	Mark func(own netip.Addr) uint32
 }
@@ -73,7 +73,7 @@ func ForNode(grants []Grant, view View) Node {
 
 // add adds one VIP for the pods that can use it, and returns the first problem.
 func (n *Node) add(g *Grant, vip netip.Addr, view *View, report *v1alpha1.NodeEgress) (problem *admission.Denial) {
-	if obstacle := view.Obstacle(g.VirtualServer.Spec.DirectorPoolName, vip); obstacle != "" {
+	if obstacle := view.Obstacle(g.VirtualServer, vip); obstacle != "" {
 		return unsupported("%s", obstacle)
 	}
 	if _, taken := n.Owners[vip]; taken {

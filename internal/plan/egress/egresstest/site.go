@@ -58,7 +58,7 @@ func Plan(s *plan.Snapshot) egress.Node {
 	return egress.ForNode(grants, egress.View{
 		Name: Node, Addresses: s.Nodes[Node].Addresses, Held: s.Nodes[Node].Egress,
 		Pods:     slices.DeleteFunc(slices.Clone(s.Pods), func(pod plan.Pod) bool { return pod.Node != Node }),
-		Obstacle: func(string, netip.Addr) string { return "" },
+		Obstacle: func(*v1alpha1.VirtualServer, netip.Addr) string { return "" },
 		Mark:     func(netip.Addr) uint32 { return 0 },
 	})
 }
