@@ -195,6 +195,7 @@ type fakeNode struct {
 	syncs   int
 	// others holds the hosts that answer for each address. probed lists the targets of all probes.
 	others   map[netip.Addr][]ethernet.MAC
+	byRules  map[netip.Addr]ethernet.MAC
 	probed   []netip.Addr
 	probeErr error
 	// dropping lists the peers that drop connections, and chains this node's dropping chains.

@@ -123,6 +123,9 @@ func TestSuccessorOfAStoppedLoneDirectorAnnounces(t *testing.T) {
 				if copied || slices.Contains(lone, vip1.Addr) && !tables.settings.IgnoreProbes {
 					n.setOwners(vip1.Addr, mac)
 				}
+				if !copied && !tables.settings.IgnoreProbes {
+					n.byRules = map[netip.Addr]ethernet.MAC{vip1.Addr: mac}
+				}
 				if second := run("lb-2", n, &loneTables{}, tc.known); !second.Announces(vip1.Addr) {
 					outcome, _ := second.Plans.Outcome(vip1)
 					t.Errorf("after two minutes, the successor does not announce the VIP: %v", outcome.Err)

@@ -42,6 +42,7 @@ func (p fakeProber) Probe(ctx context.Context, targets []netip.Addr) (neighbor.R
 			found.Answers[target] = macs
 		}
 	}
+	found.ByRules = maps.Clone(p.byRules)
 	return found, p.probeErr
 }
 

@@ -286,10 +286,12 @@ func (c *AddressCheck) probe(
 		answers := found.Answers[vip]
 		owner := ethernet.MAC{}
 		failure := err
+		// A lone director releases its Lease when it terminates, but its rules answer until a successor announces.
+		byOwnRules := !found.ByRules[vip].IsZero() && c.cfg.NodeOf(found.ByRules[vip]) != ""
 		if holder := c.holderAmong(vip, answers); !holder.IsZero() {
 			owner = holder
 			failure = nil
-		} else if slices.ContainsFunc(answers, func(mac ethernet.MAC) bool { return fromPool(vip, mac) }) {
+		} else if byOwnRules || slices.ContainsFunc(answers, func(mac ethernet.MAC) bool { return fromPool(vip, mac) }) {
 			failure = nil
 		} else if len(answers) > 0 && len(c.holders(vip)) == 0 {
 			owner, failure = c.foreignOwner(ctx, network, key, answers)

@@ -20,12 +20,7 @@ const lateAnswerGrace = 10 * time.Second
 // announces it. A director's MAC address is not enough, because another load balancer may run on a
 // standby's node. While the Lease is unknown, every director counts.
 func (e *Elections) IsPoolAnswer(vip netip.Addr, mac ethernet.MAC) bool {
-	set := e.env.Peers()
-	// A lone director releases its Lease when it terminates, but its kernel answers until a successor announces.
-	if set.ByMAC(mac).KernelAnswers {
-		return true
-	}
-	node, number := set.NodeByMAC(mac), e.env.View().GroupOf(vip)
+	node, number := e.env.Peers().NodeByMAC(mac), e.env.View().GroupOf(vip)
 	return node != "" && e.mayAnnounce(node, number, e.electors[number].Status().Lease)
 }
 

@@ -75,6 +75,15 @@ var ProbeMAC = MAC{0x02, 0x4c, 0x56, 0x53, 0, 2}
 // ProbeFlowLabel is the flow label of the solicitations of Request.
 const ProbeFlowLabel = 0x4c56
 
+// HasProbeMark reports whether a valid ARP or NDP frame has ProbeMAC or ProbeFlowLabel. Among replies, only those of
+// a lone director's rules do.
+func HasProbeMark(frame []byte) bool {
+	if p, err := DecodeARP(frame); err == nil {
+		return p.TargetMAC == ProbeMAC
+	}
+	return binary.BigEndian.Uint16(frame[HeaderLen+2:]) == ProbeFlowLabel
+}
+
 // Request returns a broadcast ARP request or a multicast neighbor solicitation for target. If from
 // is the zero Addr, the request has no sender address and updates no cache.
 func Request(mac MAC, from, target netip.Addr) []byte {

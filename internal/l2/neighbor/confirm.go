@@ -48,7 +48,7 @@ func (p *Prober) Confirm(ctx context.Context, targets []netip.Addr, suspicion Su
 }
 
 func (p *Prober) confirm(ctx context.Context, s *session, targets []netip.Addr, suspicion Suspicion) (Result, error) {
-	found := Result{Answers: map[netip.Addr][]ethernet.MAC{}, Begun: p.clock()}
+	found := newResult(p.clock())
 	for step := 0; step < confirmSteps || suspicion.awaitsReference(targets, found); step++ {
 		for _, target := range suspicion.requests(step, targets, found) {
 			if err := s.request(target, ethernet.MAC{}); err != nil {

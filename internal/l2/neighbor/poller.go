@@ -47,7 +47,7 @@ func (p *Poller) Replies(handle func(target netip.Addr, sender ethernet.MAC)) (o
 	if p.session == nil {
 		return false
 	}
-	_ = p.session.readReplies(handle)
+	_ = p.session.readReplies(func(target netip.Addr, sender ethernet.MAC, _ bool) { handle(target, sender) })
 	return p.session.overflowed()
 }
 

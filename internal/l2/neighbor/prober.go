@@ -96,8 +96,14 @@ type Result struct {
 	// Answers lists the sorted MAC addresses that replied for each target. Targets without a reply
 	// are omitted.
 	Answers map[netip.Addr][]ethernet.MAC
+	// ByRules has the MAC address of a lone director whose nftables rules replied for a target.
+	ByRules map[netip.Addr]ethernet.MAC
 	// Begun and Ended are the start and end of the probe on the Prober's clock.
 	Begun, Ended time.Duration
+}
+
+func newResult(begun time.Duration) Result {
+	return Result{Answers: map[netip.Addr][]ethernet.MAC{}, ByRules: map[netip.Addr]ethernet.MAC{}, Begun: begun}
 }
 
 // Answered reports whether the host with the given MAC address replied for target.
@@ -108,7 +114,10 @@ func (p Result) Answered(target netip.Addr, by ethernet.MAC) bool {
 
 // collect adds the queued replies for the targets.
 func (p Result) collect(s *session, targets []netip.Addr) error {
-	return s.readReplies(func(target netip.Addr, sender ethernet.MAC) {
+	return s.readReplies(func(target netip.Addr, sender ethernet.MAC, marked bool) {
+		if marked {
+			p.ByRules[target] = sender
+		}
 		i, seen := slices.BinarySearchFunc(p.Answers[target], sender, ethernet.MAC.Compare)
 		if !seen && slices.Contains(targets, target) {
 			p.Answers[target] = slices.Insert(p.Answers[target], i, sender)
@@ -211,7 +220,8 @@ func (p *Prober) exchange(ctx context.Context, s *session, targets []netip.Addr)
 	if err := p.waitUntil(ctx, s, end); err != nil {
 		return Result{}, err
 	}
-	found := Result{Answers: map[netip.Addr][]ethernet.MAC{}, Begun: start, Ended: p.clock()}
+	found := newResult(start)
+	found.Ended = p.clock()
 	switch err := found.collect(s, targets); {
 	case err != nil:
 		return Result{}, err

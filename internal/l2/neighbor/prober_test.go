@@ -163,12 +163,16 @@ func TestProbeSendsThreeRequestsAndCollectsReplies(t *testing.T) {
 			t.Errorf("%d more ARP requests, want two per target", got)
 		}
 		p6.deliver(ethernet.Advertisement(peer, vip6, ownMAC, own6, ethernet.Solicited|ethernet.Override))
+		marked := reply(peer, vip4)
+		marked.TargetMAC = ethernet.ProbeMAC
+		p4.deliver(marked.Encode())
 		<-r.done
 		if r.err != nil {
 			t.Fatal(r.err)
 		}
 		want := Result{
 			Answers: map[netip.Addr][]ethernet.MAC{vip4: {peer, otherHost}, vip6: {peer}},
+			ByRules: map[netip.Addr]ethernet.MAC{vip4: peer},
 			Begun:   begun, Ended: begun + probeTimeout,
 		}
 		if diff := cmp.Diff(want, r.found, compareAddrs); diff != "" {

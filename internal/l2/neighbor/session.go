@@ -52,12 +52,12 @@ func (s *session) request(target netip.Addr, mac ethernet.MAC) error {
 }
 
 // readReplies calls handle for each queued reply to this host. An error on one socket does not keep
-// it from reading the other.
-func (s *session) readReplies(handle func(target netip.Addr, sender ethernet.MAC)) (err error) {
+// it from reading the other. For marked, see ethernet.HasProbeMark.
+func (s *session) readReplies(handle func(target netip.Addr, sender ethernet.MAC, marked bool)) (err error) {
 	for family, port := range s.ports {
 		err = errors.Join(err, ethernet.Drain(port, func(frame []byte) {
 			if target, sender, ok := s.parseReply(family, frame); ok {
-				handle(target, sender)
+				handle(target, sender, ethernet.HasProbeMark(frame))
 			}
 		}))
 	}

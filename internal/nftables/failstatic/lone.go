@@ -24,6 +24,8 @@ var (
 
 	loneChain      = nft.ChainSpec{Name: "lone"}
 	loneReplyChain = nft.ChainSpec{Name: "lone-reply"}
+	// probeReplyChain is for ARP. The reply to an NDP probe keeps its mark without a further rule.
+	probeReplyChain = nft.ChainSpec{Name: "probe-reply"}
 )
 
 func enterLone(f nft.Family, target nft.AddressField) nft.Rule {
@@ -35,8 +37,16 @@ func loneChains(table *nftables.Table, s Settings) []nft.Chain {
 		loneChain.For(nft.IPv4).In(table, classifyLoneARP(s)...),
 		loneChain.For(nft.IPv6).In(table, classifyLoneNDP(s)...),
 		loneReplyChain.For(nft.IPv4).In(table, slices.Concat(replyByARP(s), sendCopy(s), restoreARP())...),
+		probeReplyChain.For(nft.IPv4).In(table, replyToARPProbe(s)...),
 		loneReplyChain.For(nft.IPv6).In(table, slices.Concat(replyByNDP(s), sendCopy(s), restoreNDP())...),
 	}
+}
+
+// replyToARPProbe marks the reply, so that a successor can tell it from that of another program on this node.
+func replyToARPProbe(s Settings) []nft.Rule {
+	mark := nft.NewRule("mark the reply", arpTargetMAC.Set(ethernet.ProbeMAC[:]))
+	unmark := nft.NewRule("remove the mark", arpTargetMAC.SetTo(nft.EtherSaddr))
+	return slices.Concat(replyByARP(s), []nft.Rule{mark}, sendCopy(s), []nft.Rule{unmark}, restoreARP())
 }
 
 // A director sends each announcement to its peers by unicast too, and probes for other owners. Any other
@@ -61,14 +71,16 @@ func afterProbe(s Settings) nft.Expr {
 
 // classifyLoneARP also answers the nodes of other directors. Without a running director, they are clients.
 func classifyLoneARP(s Settings) []nft.Rule {
+	isProbe, isRequest := arpTargetMAC.Is(ethernet.ProbeMAC[:]), arpOperation.Is(uint16(ethernet.ARPRequest))
 	isAnnouncement := nft.All(nft.SkipInCopies(), arpSenderIP.In(lone.of(nft.IPv4)))
 	return []nft.Rule{
 		nft.NewRule("a standby points to this node", arpSenderMAC.Is(s.MAC[:]), nft.Return()),
 		nft.NewRule("announced by a director", isUnicast(), isAnnouncement, contest(nft.IPv4, arpSenderIP)),
 		nft.NewRule("announced by a successor", isAnnouncement, yieldIfContested(nft.IPv4, arpSenderIP)),
 		nft.NewRule("announced by another host", isAnnouncement, nft.Return()),
-		nft.NewRule("probe of a director", arpTargetMAC.Is(ethernet.ProbeMAC[:]), contest(nft.IPv4, arpTargetIP), afterProbe(s)),
-		nft.NewRule("request", arpOperation.Is(uint16(ethernet.ARPRequest)), loneReplyChain.For(nft.IPv4).Goto()),
+		nft.NewRule("probe of a director", isProbe, contest(nft.IPv4, arpTargetIP), afterProbe(s)),
+		nft.NewRule("probe to answer", isProbe, isRequest, probeReplyChain.For(nft.IPv4).Goto()),
+		nft.NewRule("request", isRequest, loneReplyChain.For(nft.IPv4).Goto()),
 	}
 }
 

@@ -123,6 +123,18 @@ func TestLoneKernelDefendsItsVIPAgainstAnAddressCheck(t *testing.T) {
 	})
 }
 
+func TestLoneKernelMarksOnlyItsRepliesToProbes(t *testing.T) {
+	forEachLoneLab(t, func(t *testing.T, l loneLab) {
+		for wantMark, request := range map[bool][]byte{true: ethernet.Request(l.mac, l.from, l.vip), false: l.request()} {
+			l.must(l.port.Send(request))
+			isReply := func(frame []byte) bool { return ethernet.MAC(frame[:6]) == l.mac }
+			if !l.receives(func(frame []byte) bool { return isReply(frame) && ethernet.HasProbeMark(frame) == wantMark }) {
+				t.Errorf("no reply arrived for which HasProbeMark is %t", wantMark)
+			}
+		}
+	})
+}
+
 func TestLoneKernelYieldsOnlyToADirector(t *testing.T) {
 	probe := func(l loneLab) []byte { return ethernet.Request(l.mac, l.from, l.vip) }
 	broadcast := func(l loneLab) []byte { return ethernet.Gratuitous(l.mac, l.vip)[0] }
