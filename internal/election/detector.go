@@ -166,8 +166,9 @@ func (v *View) suspect(d Decision) (node string, since time.Time) {
 		return v.Network.Probe.Node, at
 	}
 	if !apiDown && !v.PeerReports.any(PeerReport.live) {
-		// A director that was replaced while it was isolated has never seen the holder's claim.
-		return v.detector().lastDead(v.ranking().candidates())
+		// A director that was replaced while it was isolated has never seen the holder's claim. One that
+		// started behind a partition must not request the group.
+		return v.unreachedCandidate()
 	}
 	return "", since
 }

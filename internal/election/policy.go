@@ -19,13 +19,15 @@ type handoverPolicy struct {
 	// isolatedSince is zero unless this director is isolated.
 	isolatedSince  time.Time
 	apiUnreachable bool
+	// lostRouters is the result of View.lostRouters.
+	lostRouters bool
 }
 
 func (v *View) policy() handoverPolicy {
 	p := handoverPolicy{
 		now: v.Now, self: v.Self, ranking: v.ranking(), preemption: v.Preemption, moves: v.Own.Moves,
 		holder: v.Lease.Holder, requestedBy: v.Lease.RequestedBy, tried: v.Own.Handover.Tried,
-		apiUnreachable: v.Contact.unreachable(),
+		apiUnreachable: v.Contact.unreachable(), lostRouters: v.lostRouters(),
 	}
 	if v.Network.isolated(v.Now) {
 		p.isolatedSince = v.Network.Silence.IsolatedSince
@@ -100,13 +102,16 @@ func (p handoverPolicy) grantRequest(holder Peer) Reason {
 // requester that disagrees repeats its request, at most once per renewal.
 func (p handoverPolicy) requestObsolete() bool {
 	requester, _ := p.ranking.find(p.requestedBy)
-	return p.requestedBy != "" && p.entitlement(requester, p.ranking.self) == ""
+	lost := p.ranking.reports.find(p.requestedBy).dead()
+	return p.requestedBy != "" && (lost || p.entitlement(requester, p.ranking.self) == "")
 }
 
 // requestAt reports whether this candidate should request the group, and from when.
 func (p handoverPolicy) requestAt(candidateSince, dampedUntil time.Time) (time.Time, bool) {
 	holder, ok := p.ranking.find(p.holder)
-	if !ok || !p.isolatedSince.IsZero() || candidateSince.IsZero() || p.requestedBy == p.self.Node {
+	// A request stays in the Lease, and a holder that restarts has forgotten that gossip lost the requester.
+	mayBeCutOff := !p.isolatedSince.IsZero() || p.lostRouters || p.ranking.unavailable(holder)
+	if !ok || mayBeCutOff || candidateSince.IsZero() || p.requestedBy == p.self.Node {
 		return time.Time{}, false
 	}
 	at := later(candidateSince.Add(p.preemption.Delay), later(p.moves.allowedAt(), dampedUntil))

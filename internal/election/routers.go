@@ -32,7 +32,7 @@ func (p NetworkProbe) missesRouters() bool {
 	return p.Routers == RoutersSilent || p.Routers == RoutersUnheard && !p.NodeReplied
 }
 
-// lostRouters reports whether a holder may be on the wrong side of a partition: gossip has lost a candidate,
+// lostRouters reports whether this director may be on the wrong side of a partition: gossip has lost a candidate,
 // and the routers do not reply. Other reference hosts prove nothing, because a switch can cut them off together
 // with this director.
 func (v *View) lostRouters() bool {
