@@ -15,7 +15,7 @@ func Routine(old, desired v1alpha1.VirtualServerStatus) bool {
 	if !sameSummary || !stateChanged(old, desired) || !slices.ContainsFunc(old.RealServers, isPod) {
 		return false
 	}
-	if hidesFailureOrRecovery(old, desired) {
+	if hidesFailure(old, desired) {
 		return false
 	}
 	for _, server := range desired.RealServers {
@@ -32,9 +32,9 @@ func Routine(old, desired v1alpha1.VirtualServerStatus) bool {
 	return true
 }
 
-// hidesFailureOrRecovery reports whether the counts show a failure or a recovery that a truncated list cannot.
-// There, a failing pod looks new, and a recovered one looks deleted.
-func hidesFailureOrRecovery(old, desired v1alpha1.VirtualServerStatus) bool {
+// hidesFailure reports whether the counts show a failure that a truncated list cannot, because the pod looks new.
+// A recovery there stays routine: it looks like a new pod that becomes ready, which is most of a large rollout.
+func hidesFailure(old, desired v1alpha1.VirtualServerStatus) bool {
 	before, after := old.RealServerCounts, desired.RealServerCounts
 	truncated := max(len(old.RealServers), len(desired.RealServers)) >= maxRealServers
 	if !truncated || before == nil || after == nil {
@@ -42,9 +42,7 @@ func hidesFailureOrRecovery(old, desired v1alpha1.VirtualServerStatus) bool {
 	}
 	moreReady := int(after.Ready - before.Ready)
 	moreUnready := int(after.Total-before.Total) - moreReady
-	failed := moreUnready > 0 && moreReady+newlyTerminating(old.RealServers, desired.RealServers) < 0
-	recovered := moreUnready < 0 && moreReady > 0
-	return failed || recovered
+	return moreUnready > 0 && moreReady+newlyTerminating(old.RealServers, desired.RealServers) < 0
 }
 
 // newlyTerminating counts the terminating pods that were Up or unlisted before.

@@ -97,7 +97,7 @@ func TestRoutineWithATruncatedList(t *testing.T) {
 		"unlisted pods fail":         {n("r", 100), n("r", 70) + n("u", 30), false},
 		"one fails during a rollout": {n("r", 100), n("r", 97) + "uttuu", false},
 		"one fails and stays hidden": {n("u", 70) + n("r", 30), n("u", 71) + n("r", 29), false},
-		"pods recover":               {n("r", 70) + n("u", 30), n("r", 100), false},
+		"started pods become ready":  {n("r", 70) + n("u", 30), n("r", 100), true},
 		"pods start":                 {n("r", 100), n("r", 105) + n("u", 30), true},
 		"pods are replaced":          {n("r", 100), n("r", 80) + n("t", 20) + n("u", 20), true},
 		"ready pods are gone":        {n("r", 100), n("r", 70), true},
