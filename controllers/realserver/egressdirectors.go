@@ -49,7 +49,10 @@ func unableDirector(directors []*v1alpha1.Director, pool *v1alpha1.DirectorPoolS
 	spread := maySpread(pool.BGP, vs, vip)
 	// A router that has only an aggregate uses the active director of group 0.
 	aggregated := parsed.RoutePolicy(pool.BGP, vip).Aggregate != nil
-	attractsVIP := func(g v1alpha1.GroupStatus) bool { return g.Group == group || aggregated && g.Group == 0 }
+	attractsVIP := func(g v1alpha1.GroupStatus) bool {
+		attractsAggregate := aggregated && g.Group == 0
+		return g.Group == group || attractsAggregate
+	}
 	for _, d := range directors {
 		active := slices.ContainsFunc(d.Status.Groups, attractsVIP)
 		getsReplies := active || spread || !anyAble

@@ -103,7 +103,8 @@ func (p handoverPolicy) grantRequest(holder Peer) Reason {
 func (p handoverPolicy) requestObsolete() bool {
 	requester, _ := p.ranking.find(p.requestedBy)
 	lost := p.ranking.reports.find(p.requestedBy).dead()
-	return p.requestedBy != "" && (lost || p.entitlement(requester, p.ranking.self) == "")
+	obsolete := lost || p.entitlement(requester, p.ranking.self) == ""
+	return p.requestedBy != "" && obsolete
 }
 
 // requestAt reports whether this candidate should request the group, and from when.

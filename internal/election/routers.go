@@ -29,7 +29,8 @@ const (
 // missesRouters reports whether the node has routers, and none replied. If none ever has, and the probed director
 // replies, the likely cause is an obsolete route and not a partition.
 func (p NetworkProbe) missesRouters() bool {
-	return p.Routers == RoutersSilent || p.Routers == RoutersUnheard && !p.NodeReplied
+	startedBehindPartition := p.Routers == RoutersUnheard && !p.NodeReplied
+	return p.Routers == RoutersSilent || startedBehindPartition
 }
 
 // lostRouters reports whether this director may be on the wrong side of a partition: gossip has lost a candidate,

@@ -81,7 +81,8 @@ func (s Suspicion) awaitsReference(targets []netip.Addr, found Result) bool {
 	probed := func(host netip.Addr) bool { return slices.Contains(targets, host) }
 	answered := func(target netip.Addr) bool { return len(found.Answers[target]) > 0 }
 	lacksAny := slices.ContainsFunc(s.References, probed) && len(found.Answers) == 0
-	lacksRouter := slices.ContainsFunc(s.Routers, probed) && !slices.ContainsFunc(s.Routers, answered) && !slices.ContainsFunc(s.Suspect, answered)
+	routersSilent := slices.ContainsFunc(s.Routers, probed) && !slices.ContainsFunc(s.Routers, answered)
+	lacksRouter := routersSilent && !slices.ContainsFunc(s.Suspect, answered)
 	lacksReply := lacksAny || lacksRouter
 	return lacksReply && found.Ended < found.Begun+probeTimeout
 }
