@@ -128,6 +128,10 @@ test-install: ## Compare the chart, the kustomization, the image and the Dockerf
 test-compat: ## Install the chart on the oldest supported Kubernetes with Helm 3 and 4. Needs micromamba, or the programs in COMPAT_BIN=DIR.
 	@GO=$(GO) hack/compat.sh
 
+.PHONY: test-compat-quick
+test-compat-quick: ## Run the quick tests of test-compat, with Helm 3.
+	@GO=$(GO) hack/compat.sh quick
+
 .PHONY: test-gitops
 test-gitops: ## Follow the GitOps guide with real Argo CD, and replay Flux and K3s. COMPAT_BIN works as for test-compat, and PRODUCT as for e2e.
 	@GO=$(GO) hack/gitops.sh $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
@@ -164,7 +168,7 @@ test-rig-half-2:
 
 .PHONY: test-rig-ci test-rig-ci-1 test-rig-ci-2
 test-rig-ci: ## Run one scenario of test-rig-virtual for each feature. test/rig/ci.txt lists them.
-	@$(MAKE) -j2 --output-sync=target test-rig-ci-1 test-rig-ci-2 test-rig-ci-3
+	@$(MAKE) -j3 --output-sync=target test-rig-ci-1 test-rig-ci-2 test-rig-ci-3
 test-rig-ci-3: LONG = -all
 # The timeout counts virtual time, which passes about four times as fast as real time.
 test-rig-ci-1 test-rig-ci-2 test-rig-ci-3: test-rig-ci-%:

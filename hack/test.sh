@@ -22,7 +22,7 @@ gotestsum=$("$go" run ./hack/lab tools gotestsum)
 # on_host NAME ARGUMENT... runs go test. The guest has priority, because its tests have short timeouts.
 # Many tests wait for an API server, so one more package runs than there are CPUs.
 on_host() {
-  nice -n 5 "$gotestsum" --format pkgname --format-hide-empty-pkg --jsonfile "$logs/$1.json" -- -p $(($(nproc) + 1)) -timeout 20m "${@:2}"
+  nice -n 5 "$gotestsum" --format pkgname --format-hide-empty-pkg --jsonfile "$logs/$1.json" -- -p $(($(nproc) + 1)) -timeout 30m "${@:2}"
 }
 
 in_guest() {

@@ -37,8 +37,8 @@ const (
 	maxConcurrentProbes = 4
 )
 
-// ErrLinkFailed means that a VIP cannot be checked because its secondary interface has failed. The
-// VIP waits, but is not Undecided: the director must stay a candidate for its other networks.
+// ErrLinkFailed means that a VIP cannot be checked because its secondary interface or its address family has
+// failed. The VIP waits, but is not Undecided: the director must stay a candidate for its other networks.
 var ErrLinkFailed = fmt.Errorf("%w: it has failed", neighbor.ErrNotReady)
 
 // ErrRouted means that a VIP needs no check: see state.View.Routed.
