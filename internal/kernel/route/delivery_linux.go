@@ -142,10 +142,8 @@ func (d *Delivery) addRoutes(ctx context.Context, have map[netip.Addr]netlink.Ro
 		return nil, err
 	}
 	via := exits{uplink: uplink.Attrs().Index, ownPods: own, find: d.links.CachingFinder()}
-	if slices.ContainsFunc(slices.Collect(maps.Values(d.nodes)), netip.Addr.Is6) {
-		if via.tentative, err = d.tentativeAddresses(ctx); err != nil {
-			return nil, err
-		}
+	if via.tentative, err = d.tentativeAddresses(ctx); err != nil {
+		return nil, err
 	}
 	for _, to := range slices.SortedFunc(maps.Keys(d.nodes), netip.Addr.Compare) {
 		node := d.nodes[to]
