@@ -18,6 +18,9 @@ const (
 	// maxNodeBroadcasts bounds the copies of one takeover and family for nodes whose MAC address is unknown. Every host
 	// must process those, and a switch that suppresses ARP answers them itself.
 	maxNodeBroadcasts = 2048
+	// maxSmallFamily bounds the product of a family's nodes and VIPs up to which its copies are sent in the order of
+	// the announcements, and before those of a larger family. At DefaultSpacing, that many take a second.
+	maxSmallFamily = 1024
 )
 
 // directedQueue holds the directed announcements that are still unsent. They have a queue of their
@@ -26,7 +29,7 @@ const (
 type directedQueue struct {
 	// These are in order of precedence. Every node uses the API server's VIP, but most have cached no other.
 	// A VIP that still waits in a queue is not added again, so a large takeover sends nodes few repetitions.
-	clients, controlPlane, nodes4, nodes6 targetQueue
+	clients, controlPlane, smallFamilies, nodes4, nodes6 targetQueue
 
 	neighbors Neighbors
 	table     map[netip.Addr]ethernet.MAC
@@ -36,12 +39,19 @@ type directedQueue struct {
 func (a *Announcer) newDirectedQueue() *directedQueue {
 	q := &directedQueue{clients: newTargetQueue(a.directedTargets), controlPlane: newTargetQueue(a.nodeTargets), neighbors: a.cfg.Neighbors}
 	nodeTargets := func(vip netip.Addr) []target { return q.limitBroadcasts(vip, a.nodeTargets(vip)) }
+	q.smallFamilies = newTargetQueue(a.nodeTargets)
 	q.nodes4 = newTargetQueue(nodeTargets)
 	q.nodes6 = newTargetQueue(nodeTargets)
 	return q
 }
 
-// nodes returns the queue for the nodes of a VIP's family.
+// inSmallFamily applies maxSmallFamily. The caller holds mu.
+func (a *Announcer) inSmallFamily(vip netip.Addr) bool {
+	family := ethernet.FamilyOf(vip)
+	return a.neighbors.nodeCount(family)*a.vips.count[family] <= maxSmallFamily
+}
+
+// nodes returns the queue for the nodes of a VIP's family, if that is not small.
 func (q *directedQueue) nodes(vip netip.Addr) *targetQueue {
 	if vip.Is4() {
 		return &q.nodes4
@@ -57,6 +67,18 @@ func (q *directedQueue) limitBroadcasts(vip netip.Addr, nodes []target) []target
 	return slices.DeleteFunc(nodes, func(node target) bool { return !q.table[node.addr].IsUnicast() })
 }
 
+// nodeCount returns the number of a family's nodes.
+func (c *neighborCache) nodeCount(family ethernet.Family) (count int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, node := range c.nodes {
+		if ethernet.FamilyOf(node) == family {
+			count++
+		}
+	}
+	return count
+}
+
 // pending reports whether next may be called.
 func (q *directedQueue) pending() bool { return q.firstPending() != nil }
 
@@ -66,7 +88,7 @@ func (q *directedQueue) firstPending() *targetQueue {
 	if len(longer.vips) < len(shorter.vips) {
 		shorter, longer = longer, shorter
 	}
-	for _, queue := range []*targetQueue{&q.clients, &q.controlPlane, shorter, longer} {
+	for _, queue := range []*targetQueue{&q.clients, &q.controlPlane, &q.smallFamilies, shorter, longer} {
 		if queue.pending() {
 			return queue
 		}

@@ -166,6 +166,8 @@ func (a *Announcer) sendScheduled(now time.Time, directed *directedQueue) error 
 		a.probeForConflict(vip)
 	case vip == a.cfg.ControlPlane:
 		directed.controlPlane.add(vip)
+	case a.inSmallFamily(vip):
+		directed.smallFamilies.add(vip)
 	default:
 		directed.nodes(vip).add(vip)
 	}
