@@ -90,6 +90,7 @@ func run(t *testing.T, name string, schedule robustness.Schedule) (violations []
 		history.Records = records
 		report := robustness.Check(history)
 		t.Logf("timeline in seconds:\n%s", report.Timeline())
+		time.Sleep(addedGoneAt(records) - clients.now())
 		for _, problem := range s.afterHealing(t, fresh) {
 			t.Error(problem)
 			report.Violations = append(report.Violations, robustness.Finding{At: history.Length, Text: problem})

@@ -12,6 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
 	"github.com/lvs-operator/lvs-operator/hack/robustness"
+	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
 // separate cuts off a group of nodes, and adds a VIP. The kernel of a former active director answers for the
@@ -31,6 +32,16 @@ func (s *site) separate(t *testing.T, e robustness.Event, c *clients) (undo func
 		rigtest.Must(t, heal())
 		adding.Wait()
 	}
+}
+
+// addedGoneAt returns when the directors stop forwarding the last added VIP, or 0.
+func addedGoneAt(records []robustness.Record) (at time.Duration) {
+	for _, r := range records {
+		if r.Separates() {
+			at = max(at, r.Undone+programmer.LingerTime)
+		}
+	}
+	return at
 }
 
 // serveAddedVIPs creates the service Added and sends it requests, until ctx ends.
