@@ -167,7 +167,7 @@ test-rig-half-2:
 	$(RIG) -timeout $(VIRTUAL_TIMEOUT) -skip '^Test[A-L]' ./test/rig -args -virtual-time
 
 .PHONY: test-rig-ci test-rig-ci-1 test-rig-ci-2
-test-rig-ci: ## Run one scenario of test-rig-virtual for each feature. test/rig/ci.txt lists them.
+test-rig-ci: ## Run one scenario of test-rig-virtual for each main feature. test/rig/ci.txt lists them.
 	@$(MAKE) -j3 --output-sync=target test-rig-ci-1 test-rig-ci-2 test-rig-ci-3
 test-rig-ci-3: LONG = -all
 # The timeout counts virtual time, which passes about four times as fast as real time.
