@@ -51,8 +51,9 @@ services:
   # Additional loadBalancerClass values to handle, such as that of a previous load balancer.
   # The class of an existing Service is immutable.
   extraClasses: []
-  # What handles connections from pods and nodes to a Service's address. With ClusterProxy,
-  # NetworkPolicies treat client pods as they do behind MetalLB. See docs/guides/network-plugins.md.
+  # What handles connections from pods and nodes to a Service's address: Directors, ClusterProxy or Auto.
+  # Auto, which is recommended, uses kube-proxy for the Services that need no feature of the directors. With
+  # ClusterProxy, NetworkPolicies treat client pods as they do behind MetalLB. See docs/guides/network-plugins.md.
   internalClients: Directors
   # Number of nodes that the manager labels as directors if you have labeled none. 0 disables this.
   directors: 3

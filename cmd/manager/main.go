@@ -18,7 +18,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
-	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/directornodes"
 	"github.com/lvs-operator/lvs-operator/controllers/service"
 	"github.com/lvs-operator/lvs-operator/controllers/servicestatus"
@@ -116,8 +115,8 @@ func addControllers(mgr manager.Manager, o options) error {
 	nodes := snapshot.NewNodeStore()
 	services := &service.Controller{
 		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), WithoutClass: o.withoutClass, ExtraClasses: o.extraClasses, EnabledDialects: o.dialects,
-		ProxyInternalClients: o.internalClients == v1alpha1.InternalClientsClusterProxy,
-		Events:               mgr.GetEventRecorder("lvs-manager"), Now: time.Now, Nodes: nodes, ControlPlane: o.controlPlane.Addr(),
+		InternalClients: o.internalClients,
+		Events:          mgr.GetEventRecorder("lvs-manager"), Now: time.Now, Nodes: nodes, ControlPlane: o.controlPlane.Addr(),
 	}
 	if err := services.SetupWithManager(mgr); err != nil {
 		return err

@@ -18,6 +18,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/service"
+	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
 	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 )
@@ -27,7 +28,7 @@ type options struct {
 	flags                  *pflag.FlagSet
 	namespace, kubeconfig  string
 	controlPlane           netip.AddrPort
-	internalClients        v1alpha1.InternalClients
+	internalClients        internalclients.Mode
 	withoutClass           bool
 	dialects, extraClasses []string
 	directors              int
@@ -51,8 +52,9 @@ func parse(args []string) (options, error) {
 		"additional loadBalancerClass values to handle, such as the class of a load balancer that this one replaces")
 	f.StringSliceVar(&o.dialects, "read-annotations", service.Dialects(),
 		"other load balancers whose Service annotations apply when the equivalent lvs-operator annotation is absent")
-	f.StringVar((*string)(&o.internalClients), "internal-clients", string(v1alpha1.InternalClientsDirectors),
-		"what handles connections from pods and nodes to Services: Directors, or ClusterProxy, with which network policies see the client pod")
+	f.StringVar((*string)(&o.internalClients), "internal-clients", string(internalclients.Directors),
+		"what handles connections from pods and nodes to Services: Directors; ClusterProxy, with which network policies see the client pod; "+
+			"or Auto, which uses kube-proxy for the Services that need no feature of the directors")
 	f.IntVar(&o.directors, "directors", 0,
 		"number of nodes to label as director nodes, unless you have labeled any yourself; 0 disables this")
 	f.StringToStringVar(&o.directorLabels, "director-labels", map[string]string{"lvs-operator.io/director": "true"}, "labels that mark director nodes")
@@ -100,8 +102,8 @@ func (o options) validate() error {
 			return fmt.Errorf("--read-annotations: %q must be one of %s", name, strings.Join(service.Dialects(), ", "))
 		}
 	}
-	if o.internalClients != v1alpha1.InternalClientsDirectors && o.internalClients != v1alpha1.InternalClientsClusterProxy {
-		return fmt.Errorf("--internal-clients %q must be Directors or ClusterProxy", o.internalClients)
+	if !o.internalClients.Valid() {
+		return fmt.Errorf("--internal-clients %q must be Directors, ClusterProxy or Auto", o.internalClients)
 	}
 	if o.directors < 0 {
 		return fmt.Errorf("--directors %d is negative", o.directors)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
+	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
@@ -105,16 +106,23 @@ func trimService(service *corev1.Service) {
 func trimServer(vs *v1alpha1.VirtualServer) {
 	kept := identity(&vs.ObjectMeta)
 	kept.Labels = pick(vs.Labels, v1alpha1.LabelService)
-	if annotations := pick(vs.Annotations, annotationScheduler, v1alpha1.AnnotationDeclaredFields); len(annotations) > 0 {
+	if annotations := pick(vs.Annotations, annotationScheduler, v1alpha1.AnnotationDeclaredFields, internalclients.Annotation); len(annotations) > 0 {
 		kept.Annotations = annotations
 	}
 	if owner := metav1.GetControllerOf(vs); owner != nil && owner.Kind == "Service" && len(owner.APIVersion)+len(owner.Name)+len(owner.UID) <= maxNameBytes {
 		kept.OwnerReferences = []metav1.OwnerReference{*owner}
 	}
 	vs.ObjectMeta = kept
-	vs.Spec.HealthChecks = nil
-	vs.Spec.RealServers = nil
-	vs.Spec.PodSelector = nil
+	// Package internalclients needs to know only whether these fields are set.
+	if len(vs.Spec.HealthChecks) > 0 {
+		vs.Spec.HealthChecks = []v1alpha1.HealthCheck{{}}
+	}
+	if len(vs.Spec.RealServers) > 0 {
+		vs.Spec.RealServers = []v1alpha1.RealServer{{}}
+	}
+	if vs.Spec.PodSelector != nil {
+		vs.Spec.PodSelector = &metav1.LabelSelector{}
+	}
 	if len(kept.Labels) == 0 && len(kept.OwnerReferences) == 0 {
 		vs.Spec = v1alpha1.VirtualServerSpec{DirectorPoolName: vs.Spec.DirectorPoolName, Addresses: vs.Spec.Addresses}
 		vs.Status = v1alpha1.VirtualServerStatus{Conditions: vs.Status.Conditions}

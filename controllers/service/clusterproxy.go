@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
@@ -41,7 +42,7 @@ func (c *Controller) whyProxied(ctx context.Context, service *corev1.Service) (s
 		return problem, nil
 	}
 	// Cilium handles either all clients of an address or none. A Local Service would stop working.
-	if c.ProxyInternalClients && cilium.ReplacesProxy(settings) && !isLocal(service) {
+	if c.InternalClients == internalclients.ClusterProxy && cilium.ReplacesProxy(settings) && !isLocal(service) {
 		return "services.internalClients is ClusterProxy, and Cilium cannot handle only the clients inside the cluster", nil
 	}
 	var all discoveryv1.EndpointSliceList

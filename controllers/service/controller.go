@@ -25,6 +25,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
+	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
@@ -38,8 +39,8 @@ type Controller struct {
 	WithoutClass bool
 	// ExtraClasses are additional values of loadBalancerClass that the controller handles.
 	ExtraClasses []string
-	// ProxyInternalClients leaves the clients inside the cluster to its service proxy for all Services.
-	ProxyInternalClients bool
+	// InternalClients selects the Services whose clients inside the cluster are left to its service proxy.
+	InternalClients internalclients.Mode
 	// EnabledDialects lists the other load balancers whose annotations apply. See Dialects.
 	EnabledDialects []string
 	Events          events.EventRecorder
@@ -152,6 +153,8 @@ type serviceView struct {
 	proxyReason string
 	// proxyPools are the pools in which that proxy handles only the clients inside the cluster.
 	proxyPools map[string]bool
+	// internalClients is the controller's mode. With Auto, a VirtualServer in proxyPools may still need the directors.
+	internalClients internalclients.Mode
 	// unguardedPools cannot forward port ranges.
 	unguardedPools map[string]bool
 	// spreadingPools use the scheduler mh.
@@ -164,7 +167,7 @@ type serviceView struct {
 
 // read reads a Service, and the VirtualServers in its namespace that match filter.
 func (c *Controller) read(ctx context.Context, reader client.Reader, name types.NamespacedName, filter client.ListOption) (*serviceView, error) {
-	view := &serviceView{name: name, servers: map[netip.Addr]*v1alpha1.VirtualServer{}}
+	view := &serviceView{name: name, servers: map[netip.Addr]*v1alpha1.VirtualServer{}, internalClients: c.InternalClients}
 	var service corev1.Service
 	err := reader.Get(ctx, name, &service)
 	if client.IgnoreNotFound(err) != nil {

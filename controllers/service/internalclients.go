@@ -7,18 +7,20 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
 )
 
 // A pod that reaches a VIP through a director is masqueraded by its network plugin, but
 // externalTrafficPolicy Local promises to preserve the pod's address, as kube-proxy does. So
 // kube-proxy handles the internal clients of such a Service, wherever it can know the VIP without
-// affecting external clients. With ProxyInternalClients it does so for every Service, so that network
-// policies see a connection from pod to pod.
+// affecting external clients. In the mode ClusterProxy it does so for every Service, so that network
+// policies see a connection from pod to pod. In the mode Auto, package internalclients decides.
 
 // ipMode returns VIP if the cluster's service proxy must handle an address, and Proxy if it must
 // ignore it.
@@ -30,15 +32,16 @@ func (view *serviceView) ipMode(addr netip.Addr) corev1.LoadBalancerIPMode {
 	return corev1.LoadBalancerIPModeProxy
 }
 
-// internalProxyPools returns the pools in which kube-proxy must handle the internal clients of a
+// internalProxyPools returns the pools in which kube-proxy may handle the internal clients of a
 // Service.
 func (c *Controller) internalProxyPools(ctx context.Context, service *corev1.Service) (map[string]bool, error) {
 	proxyPools := map[string]bool{}
 	method, _ := methodOf(service)
 	// With source ranges, kube-proxy drops the packets that directors relay after a takeover.
 	clients, _ := allowedClients(service)
-	wanted := isLocal(service) && method == "" && len(clients) == 0
-	if c.ProxyInternalClients {
+	prefersProxy := isLocal(service) || c.InternalClients == internalclients.Auto
+	wanted := prefersProxy && method == "" && len(clients) == 0
+	if c.InternalClients == internalclients.ClusterProxy {
 		wanted = method != v1alpha1.ForwardingMethodDR
 	}
 	if !c.manages(service) || !wanted {
@@ -62,6 +65,26 @@ func (c *Controller) internalProxyPools(ctx context.Context, service *corev1.Ser
 		}
 	}
 	return proxyPools, nil
+}
+
+// setInternalClients completes the desired VirtualServer in one of view.proxyPools. stored is nil for a new one.
+func (view *serviceView) setInternalClients(desired, stored *v1alpha1.VirtualServer) {
+	switch {
+	case isLocal(view.service):
+		desired.Spec.InternalClients = v1alpha1.InternalClientsClusterProxy
+	case view.internalClients == internalclients.Auto:
+		decision := internalclients.Decide(stored)
+		if decision.Proxy {
+			desired.Spec.InternalClients = v1alpha1.InternalClientsClusterProxy
+		}
+		if decision.Record != "" {
+			metav1.SetMetaDataAnnotation(&desired.ObjectMeta, internalclients.Annotation, decision.Record)
+		}
+	default:
+		desired.Spec.InternalClients = v1alpha1.InternalClientsClusterProxy
+		// kube-proxy would divert a directly routed packet that passes a node's bridge to any pod.
+		desired.Spec.ForwardingMethod = v1alpha1.ForwardingMethodNode
+	}
 }
 
 func isLocal(service *corev1.Service) bool {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/service/annotation"
+	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
@@ -61,11 +62,7 @@ func (view *serviceView) desiredServer(addr netip.Addr, pool string, ports []ipa
 	if view.proxyReason != "" {
 		vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodClusterProxy
 	} else if view.proxyPools[pool] {
-		vs.Spec.InternalClients = v1alpha1.InternalClientsClusterProxy
-		if !isLocal(service) {
-			// kube-proxy would divert a directly routed packet that passes a node's bridge to any pod.
-			vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodNode
-		}
+		view.setInternalClients(vs, view.servers[addr])
 	}
 	if view.spreadingPools[pool] {
 		spread(vs)
@@ -95,6 +92,9 @@ func update(vs, desired *v1alpha1.VirtualServer) (differs bool) {
 	vs.Spec.SourceRanges = desired.Spec.SourceRanges
 	vs.Spec.ForwardingMethod = desired.Spec.ForwardingMethod
 	vs.Spec.InternalClients = desired.Spec.InternalClients
+	if record, found := desired.Annotations[internalclients.Annotation]; found {
+		metav1.SetMetaDataAnnotation(&vs.ObjectMeta, internalclients.Annotation, record)
+	}
 	vs.Spec.Egress = desired.Spec.Egress
 	updateScheduler(vs, desired)
 	return !equality.Semantic.DeepEqual(before, vs)

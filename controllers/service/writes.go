@@ -167,6 +167,7 @@ func (c *Controller) adopt(ctx context.Context, view *serviceView, step decision
 		return errStaleCache
 	}
 	if metav1.IsControlledBy(&existing, view.service) {
+		view.servers[step.Addr] = &existing // The desired state depends on the stored one.
 		return c.updateServer(ctx, view, step, &existing)
 	}
 	return blockedError{ipam.Problem{Reason: reasonNameInUse, Message: fmt.Sprintf(

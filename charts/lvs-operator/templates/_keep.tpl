@@ -54,11 +54,17 @@ The release's DirectorPool as JSON, if it is in use and all values that would cr
 {{- if include "lvs-operator.keptPool" . | fromJson -}}
 {{- with lookup "apps/v1" "Deployment" .Release.Namespace (include "lvs-operator.manager" .) -}}
 {{- $flags := list -}}
+{{- $auto := false -}}
+{{- $previous := "" -}}
 {{- range (first .spec.template.spec.containers).args -}}
+{{- /* Auto is an argument of its own; see manager.yaml. The last occurrence of the flag applies. */ -}}
+{{- if or (eq $previous "--internal-clients") (hasPrefix "--internal-clients=" .) }}{{ $auto = eq . "Auto" }}{{ end -}}
+{{- $previous = . -}}
 {{- if regexMatch "^--((read-annotations|internal-clients|extra-classes)=|services-without-class)" . -}}
 {{- $flags = append $flags . -}}
 {{- end -}}
 {{- end -}}
+{{- if $auto }}{{ $flags = concat $flags (list "--internal-clients" "Auto") }}{{ end -}}
 {{- with uniq $flags }}{{ toYaml . }}{{ end -}}
 {{- end -}}
 {{- end -}}

@@ -102,6 +102,10 @@ spec:
         {{- end }}
         {{- if eq (toString .Values.services.internalClients) "ClusterProxy" }}
         - --internal-clients=ClusterProxy
+        {{- else if eq (toString .Values.services.internalClients) "Auto" }}
+        {{- /* Two arguments, because the chart of 0.6.0 would keep "--internal-clients=Auto" for a manager that rejects it. */}}
+        - --internal-clients
+        - Auto
         {{- end }}
         {{- with .Values.services.extraClasses }}
         - --extra-classes={{ join "," . }}
