@@ -106,7 +106,8 @@ func trimService(service *corev1.Service) {
 func trimServer(vs *v1alpha1.VirtualServer) {
 	kept := identity(&vs.ObjectMeta)
 	kept.Labels = pick(vs.Labels, v1alpha1.LabelService)
-	if annotations := pick(vs.Annotations, annotationScheduler, v1alpha1.AnnotationDeclaredFields, internalclients.Annotation); len(annotations) > 0 {
+	annotations := pick(vs.Annotations, annotationScheduler, v1alpha1.AnnotationDeclaredFields, internalclients.Annotation)
+	if len(annotations) > 0 {
 		kept.Annotations = annotations
 	}
 	if owner := metav1.GetControllerOf(vs); owner != nil && owner.Kind == "Service" && len(owner.APIVersion)+len(owner.Name)+len(owner.UID) <= maxNameBytes {
