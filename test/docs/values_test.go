@@ -70,6 +70,46 @@ func TestOneInstallationIsRecommended(t *testing.T) {
 	}
 }
 
+// recommendedValues differ from the defaults, which must stay as they were released.
+const recommendedValues = `flowCache: {enabled: true}          # Open flows cost less CPU.
+services: {internalClients: Auto}   # Pods and nodes use kube-proxy where they can.
+pool:
+  ipvs: {tcpTimeout: 3h}            # Outlasts the 2 hours before a TCP keepalive.
+`
+
+func TestOneSetOfValuesIsRecommended(t *testing.T) {
+	// The set may be indented, or be a comment.
+	set := regexp.MustCompile(strings.ReplaceAll(regexp.QuoteMeta(recommendedValues), "\n", `\n[# ]*`))
+	for file, want := range map[string]int{
+		"README.md":                     1,
+		"charts/lvs-operator/README.md": 1,
+		"charts/lvs-operator/examples/production-bgp.yaml":  1,
+		"charts/lvs-operator/examples/production-l2.yaml":   1,
+		"cmd/kubectl-lvs/importer/testdata/kube-vip.golden": 1,
+		"docs/guides/from-keepalived.md":                    1,
+		"docs/guides/from-metallb.md":                       1,
+		"docs/guides/gitops.md":                             2,
+		"docs/guides/install.md":                            1,
+		"docs/quickstart.md":                                1,
+	} {
+		if got := len(set.FindAllString(read(t, file), -1)); got != want {
+			t.Errorf("%s has these values %d times, want %d:\n%s", file, got, want, recommendedValues)
+		}
+	}
+	checklist := read(t, "docs/guides/production.md")
+	advice := read(t, "cmd/kubectl-lvs/preflight/advice.go")
+	for _, match := range regexp.MustCompile(`(\w+): \{(\w+): (\w+)\}`).FindAllStringSubmatch(recommendedValues, -1) {
+		name := match[1] + "." + match[2]
+		value := match[3]
+		if !regexp.MustCompile(name + "` \\| \\[?`" + value + "`").MatchString(checklist) {
+			t.Errorf("the checklist does not set %s to %s", name, value)
+		}
+		if !strings.Contains(advice, name+`", "set it to `+value+",") {
+			t.Errorf("kubectl lvs check does not advise %s for %s", value, name)
+		}
+	}
+}
+
 // Applying such a manifest would replace spec.allow, and with it the reader's ranges.
 func TestNoExampleOverwritesTheChartsPool(t *testing.T) {
 	for _, page := range files(t, ".", "*.md") {

@@ -181,12 +181,9 @@ func (s *smoke) awaitHashed(t *testing.T) {
 func (s *smoke) changeValues(t *testing.T) {
 	command := readme.CommandIn(t, s.deployment.Root, "helm install")
 	command[0] = "upgrade"
-	file := readme.ValuesFile(t, command)
-	values, err := os.ReadFile(file)
-	noError(t, err)
-	noError(t, os.WriteFile(file, append(values, "crds: {enabled: true}\npool: {ipvs: {tcpTimeout: 3h}}\n"...), 0o600))
+	readme.MergeValues(t, readme.ValuesFile(t, command), "crds: {enabled: true}", "pool: {ipvs: {tcpTimeout: 4h}}")
 	noError(t, s.deployment.Helm(t.Context(), append(command, "--set", s.deployment.ImageValues())...))
-	s.awaitIPVS(t, " 10800 ", "-L", "--timeout")
+	s.awaitIPVS(t, " 14400 ", "-L", "--timeout")
 	s.awaitHashed(t)
 	s.awaitServedBy(t, director1, director2)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
+	"github.com/lvs-operator/lvs-operator/test/readme"
 )
 
 // standIns replace the programs with which a reader reaches the nodes and their network. The lab's image is much
@@ -90,7 +91,7 @@ func (r *reader) followUntil(t *testing.T, text string) {
 	for _, block := range fencedBlock.FindAllStringSubmatch(r.skipUntil(t, text), -1) {
 		switch block[1] {
 		case "yaml values":
-			noError(t, os.WriteFile(filepath.Join(r.dir, "values.yaml"), []byte(block[2]), 0o600))
+			readme.MergeValues(t, filepath.Join(r.dir, "values.yaml"), block[2])
 		case "console":
 			for _, step := range strings.Split("\n"+block[2], "\n$ ")[1:] {
 				command, output, _ := strings.Cut(step, "\n")

@@ -24,8 +24,8 @@ func TestCRDsAreUpgradedButNeverDeleted(t *testing.T) {
 	c.patchPoolCRD(t, "remove", "ipvs/properties/tcpTimeout")
 	c.run(t, "KUBECTL", "delete", "crd", "addressclaims.lvs-operator.io")
 
-	must(t, c.helm(t, upgradeCommand("--reuse-values", "--set", "crds.enabled=true,pool.ipvs.tcpTimeout=3h")...))
-	if got := c.run(t, "KUBECTL", "get", "directorpool", "default", "-o=jsonpath={.spec.ipvs.tcpTimeout}"); got != "3h" {
+	must(t, c.helm(t, upgradeCommand("--reuse-values", "--set", "crds.enabled=true,pool.ipvs.tcpTimeout=4h")...))
+	if got := c.run(t, "KUBECTL", "get", "directorpool", "default", "-o=jsonpath={.spec.ipvs.tcpTimeout}"); got != "4h" {
 		t.Errorf("the pool has the timeout %q, want the new field in the same upgrade", got)
 	}
 	if left := c.run(t, "KUBECTL", "get", "clusterrolebindings,jobs,configmaps", "-A", "-o=name"); strings.Contains(left, "lvs-operator-crds") {

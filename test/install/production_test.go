@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	lvscluster "github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/preflight"
@@ -31,7 +32,8 @@ func TestProductionValues(t *testing.T) {
 		{"L2", "--values=" + examples + "/production-l2.yaml", []string{"scheduler"}},
 		{"BGP", "--values=" + examples + "/production-bgp.yaml", nil},
 		{"defaults", "--set=image.tag=dev,range=192.168.11.240-250", []string{
-			"flowCache.enabled", "monitoring.podMonitor", "monitoring.prometheusRule", "pool.election.groups", "pool.ipvs.tcpTimeout", "scheduler",
+			"flowCache.enabled", "monitoring.podMonitor", "monitoring.prometheusRule", "services.internalClients",
+			"pool.election.groups", "pool.ipvs.tcpTimeout", "scheduler",
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -59,7 +61,9 @@ func (c cluster) advice(t *testing.T) (names []string) {
 	// No controller creates pods here.
 	isAgents := func(set appsv1.DaemonSet) bool { return set.Name == "lvs-operator-realserver" }
 	agent := facts.DaemonSets.Value.Items[slices.IndexFunc(facts.DaemonSets.Value.Items, isAgents)].Spec.Template
-	installation.Pods.Items = []corev1.Pod{{ObjectMeta: agent.ObjectMeta, Spec: agent.Spec}}
+	var manager appsv1.Deployment
+	must(t, c.Client.Get(t.Context(), client.ObjectKey{Namespace: namespace, Name: "lvs-operator-manager"}, &manager))
+	installation.Pods.Items = []corev1.Pod{{ObjectMeta: agent.ObjectMeta, Spec: agent.Spec}, {ObjectMeta: manager.Spec.Template.ObjectMeta, Spec: manager.Spec.Template.Spec}}
 	for _, result := range preflight.Advise(facts, installation) {
 		names = append(names, result.Name)
 	}

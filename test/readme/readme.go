@@ -18,7 +18,7 @@ var (
 	// A shell word is single-quoted or has no spaces. The README needs no other quoting.
 	shellWord = regexp.MustCompile(`'[^']*'|\S+`)
 	yamlBlock = regexp.MustCompile("(?ms)^```yaml\n(.*?)^```")
-	// valuesBlock holds chart values, which the reader adds to valuesFile.
+	// valuesBlock holds chart values, which the reader merges into valuesFile.
 	valuesBlock = regexp.MustCompile("(?ms)^```yaml values\n(.*?)^```")
 )
 
@@ -32,11 +32,11 @@ func Command(t *testing.T, prefix string) []string {
 	return CommandIn(t, root(), prefix)
 }
 
-// CommandIn is Command with the paths of another checkout.
+// CommandIn is Command with the README and the paths of another checkout, whose chart may reject newer values.
 func CommandIn(t *testing.T, checkout, prefix string) []string {
 	t.Helper()
 	var before strings.Builder
-	for line := range strings.Lines(strings.ReplaceAll(text(t), "\\\n", " ")) {
+	for line := range strings.Lines(strings.ReplaceAll(text(t, checkout), "\\\n", " ")) {
 		if !strings.HasPrefix(line, "    "+prefix) {
 			before.WriteString(line)
 			continue
@@ -80,22 +80,55 @@ func ValuesFile(t *testing.T, arguments []string) string {
 
 func saveValues(t *testing.T, markdown string) string {
 	t.Helper()
-	values := []byte(strings.Join(Values(markdown), ""))
-	// Helm would silently use only the last of two equal keys.
-	if _, err := yaml.YAMLToJSONStrict(values); err != nil || len(values) == 0 {
-		t.Fatalf("README.md: the chart values before a command are missing or invalid: %v", err)
+	blocks := Values(markdown)
+	if len(blocks) == 0 {
+		t.Fatal("README.md: the chart values before a command are missing")
 	}
 	path := filepath.Join(t.TempDir(), valuesFile)
-	if err := os.WriteFile(path, values, 0o600); err != nil {
+	MergeValues(t, path, blocks...)
+	return path
+}
+
+// MergeValues merges blocks of chart values into a file, which it creates if necessary. Appending them would
+// not do, because Helm silently uses only the last of two equal keys.
+func MergeValues(t *testing.T, path string, blocks ...string) {
+	t.Helper()
+	saved, err := os.ReadFile(path)
+	if err != nil && !os.IsNotExist(err) {
 		t.Fatal(err)
 	}
-	return path
+	merged := map[string]any{}
+	for _, block := range append([]string{string(saved)}, blocks...) {
+		var values map[string]any
+		if err := yaml.UnmarshalStrict([]byte(block), &values); err != nil {
+			t.Fatalf("invalid chart values: %v\n%s", err, block)
+		}
+		merge(merged, values)
+	}
+	content, err := yaml.Marshal(merged)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func merge(into, from map[string]any) {
+	for key, value := range from {
+		existing, wasMap := into[key].(map[string]any)
+		if added, isMap := value.(map[string]any); wasMap && isMap {
+			merge(existing, added)
+		} else {
+			into[key] = value
+		}
+	}
 }
 
 // Example returns the object of the first manifest.
 func Example(t *testing.T) *unstructured.Unstructured {
 	t.Helper()
-	block := yamlBlock.FindStringSubmatch(text(t))
+	block := yamlBlock.FindStringSubmatch(text(t, root()))
 	if block == nil {
 		t.Fatal("README.md has no YAML block")
 	}
@@ -106,9 +139,9 @@ func Example(t *testing.T) *unstructured.Unstructured {
 	return object
 }
 
-func text(t *testing.T) string {
+func text(t *testing.T, checkout string) string {
 	t.Helper()
-	content, err := os.ReadFile(filepath.Join(root(), "README.md"))
+	content, err := os.ReadFile(filepath.Join(checkout, "README.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,6 @@
 # Replace the image, the range, the AS numbers and the peers, and configure the routers as in docs/guides/bgp.md.
 image: {repository: REGISTRY/lvs-operator, tag: TAG}
 range: 203.0.113.0/27
-flowCache: {enabled: true}
 crds: {enabled: true}
 
 # An init container writes to the host's /run/modprobe.d, which is equivalent to root on the node. This is untested
@@ -15,17 +14,18 @@ monitoring:
   prometheusRule: true
   labels: {release: kube-prometheus-stack}
 
+flowCache: {enabled: true}          # Open flows cost less CPU.
+services: {internalClients: Auto}   # Pods and nodes use kube-proxy where they can.
 pool:
+  ipvs: {tcpTimeout: 3h}            # Outlasts the 2 hours before a TCP keepalive.
   bgp:
     localASN: 64513
     withdraw: WhenUnavailable
     peers:
     # First run: kubectl -n lvs-operator-system create secret generic lvs-bgp --from-literal=router=PASSWORD
     - {name: router, address: 192.168.11.1, asn: 64512, passwordKey: router, bfd: {}}
-  # Longer than the 2 hours after which Linux sends the first TCP keepalive.
-  ipvs: {tcpTimeout: 3h}
   # On virtual machines that pause:
   # gossip: {probeInterval: 500ms}
 
-# If NetworkPolicies select client pods by label, and Cilium does not replace kube-proxy:
-# services: {internalClients: ClusterProxy}
+# If NetworkPolicies select client pods by label, and Cilium does not replace kube-proxy,
+# set services.internalClients to ClusterProxy instead.

@@ -2,7 +2,6 @@
 # Replace the image and the range.
 image: {repository: REGISTRY/lvs-operator, tag: TAG}
 range: 192.168.11.240-192.168.11.250
-flowCache: {enabled: true}
 crds: {enabled: true}
 
 # An init container writes to the host's /run/modprobe.d, which is equivalent to root on the node. This is untested
@@ -15,13 +14,14 @@ monitoring:
   prometheusRule: true
   labels: {release: kube-prometheus-stack}
 
+flowCache: {enabled: true}          # Open flows cost less CPU.
+services: {internalClients: Auto}   # Pods and nodes use kube-proxy where they can.
 pool:
+  ipvs: {tcpTimeout: 3h}            # Outlasts the 2 hours before a TCP keepalive.
   # About twice the number of directors. It is immutable, so omit it for an existing pool, and with NAT gateways.
   election: {groups: 6}
-  # Longer than the 2 hours after which Linux sends the first TCP keepalive.
-  ipvs: {tcpTimeout: 3h}
   # On virtual machines that pause:
   # gossip: {probeInterval: 500ms}
 
-# If NetworkPolicies select client pods by label, and Cilium does not replace kube-proxy:
-# services: {internalClients: ClusterProxy}
+# If NetworkPolicies select client pods by label, and Cilium does not replace kube-proxy,
+# set services.internalClients to ClusterProxy instead.

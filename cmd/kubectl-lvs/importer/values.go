@@ -16,6 +16,15 @@ import (
 
 const valuesHeading = "# Values for the lvs-operator chart. Merge them into your values file: Helm replaces lists such as pool.allow.\n"
 
+// valuesAdvice is a comment, because the output must not override the choices in the file that it is merged into.
+const valuesAdvice = `
+# Also recommended. Merge them into the keys above, because Helm uses only the last of two equal keys:
+# flowCache: {enabled: true}          # Open flows cost less CPU.
+# services: {internalClients: Auto}   # Pods and nodes use kube-proxy where they can.
+# pool:
+#   ipvs: {tcpTimeout: 3h}            # Outlasts the 2 hours before a TCP keepalive.
+`
+
 // values are the chart values that an import can set.
 type values struct {
 	Range        []v1alpha1.AddressRange `json:"range,omitempty"`
@@ -61,7 +70,7 @@ func (r Result) Values() ([]byte, error) {
 		v.Pool["name"] = r.Pool.Name
 	}
 	data, err = yaml.Marshal(v)
-	return append([]byte(valuesHeading), data...), err
+	return []byte(valuesHeading + string(data) + valuesAdvice), err
 }
 
 // chartValues returns the values outside pool.

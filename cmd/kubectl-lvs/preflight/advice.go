@@ -18,8 +18,9 @@ import (
 const Advice Status = "advice"
 
 const (
-	defaultTCPTimeout    = 15 * time.Minute
-	defaultProbeInterval = 100 * time.Millisecond
+	// recommendedTCPTimeout exceeds the 2 hours after which Linux sends the first keepalive.
+	recommendedTCPTimeout = 3 * time.Hour
+	defaultProbeInterval  = 100 * time.Millisecond
 	// hypervisorLabel is written by Node Feature Discovery.
 	hypervisorLabel = "feature.node.kubernetes.io/cpu-cpuid.HYPERVISOR"
 	// maxNames limits the objects that one line names.
@@ -61,7 +62,6 @@ func when(condition bool, subject string) []string {
 
 func componentItems(f *Facts, in *Installation) []checklistItem {
 	hasOtherBPF := len(f.Cilium.Value) > 0 || f.CalicoBPF.Value
-	selectsClients := slices.ContainsFunc(in.NetworkPolicies.Items, selectsPeersByLabel) && !cilium.ReplacesProxy(f.Cilium.Value)
 	isPending := func(s corev1.Service) bool {
 		return s.Spec.Type == corev1.ServiceTypeLoadBalancer && s.Spec.LoadBalancerClass == nil && len(s.Status.LoadBalancer.Ingress) == 0
 	}
@@ -89,10 +89,38 @@ func componentItems(f *Facts, in *Installation) []checklistItem {
 			when(slices.ContainsFunc(f.Services.Value.Items, isPending) && in.runsWithout(cluster.Manager, "--services-without-class"), "the manager"),
 		},
 		{
-			"services.internalClients", "set it to ClusterProxy, or NetworkPolicies that select clients by label can refuse them",
-			when(selectsClients && in.runsWithout(cluster.Manager, "--internal-clients=ClusterProxy"), "the manager"),
+			"services.internalClients", "set it to Auto, so that pods and nodes use kube-proxy where they can; " +
+				"NetworkPolicies that select clients by label need ClusterProxy",
+			when(underusesKubeProxy(f, in), "the manager"),
 		},
 	}
+}
+
+// underusesKubeProxy reports whether another value of services.internalClients would help clients inside the cluster.
+func underusesKubeProxy(f *Facts, in *Installation) bool {
+	if cilium.ReplacesProxy(f.Cilium.Value) || !in.runsWithout(cluster.Manager, "--internal-clients=ClusterProxy") {
+		return false
+	}
+	if in.runsWithout(cluster.Manager, "--internal-clients=Auto") {
+		return true
+	}
+	keepsDirectors := slices.ContainsFunc(in.VirtualServers.Items, func(vs v1alpha1.VirtualServer) bool {
+		delegated := vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodClusterProxy
+		return vs.Labels[v1alpha1.LabelService] != "" && !delegated && vs.Spec.InternalClients != v1alpha1.InternalClientsClusterProxy
+	})
+	return keepsDirectors && slices.ContainsFunc(in.NetworkPolicies.Items, selectsPeersByLabel)
+}
+
+// hasArgument also finds --flag=value if the value is an argument of its own, as the chart passes Auto.
+func hasArgument(args []string, want string) bool {
+	previous := ""
+	for _, arg := range args {
+		if arg == want || arg == want+"=true" || previous+"="+arg == want {
+			return true
+		}
+		previous = arg
+	}
+	return false
 }
 
 // runsWithout reports whether a component has pods, and none of them has the argument.
@@ -102,7 +130,7 @@ func (in *Installation) runsWithout(component, argument string) (runs bool) {
 			continue
 		}
 		for _, container := range pod.Spec.Containers {
-			if slices.Contains(container.Args, argument) || slices.Contains(container.Args, argument+"=true") {
+			if hasArgument(container.Args, argument) {
 				return false
 			}
 		}
@@ -138,9 +166,9 @@ func poolItems(f *Facts, in *Installation) []checklistItem {
 			}),
 		},
 		{
-			"pool.ipvs.tcpTimeout", "idle connections end after 15 minutes; raise it above your clients' keepalive interval",
+			"pool.ipvs.tcpTimeout", "set it to 3h, or idle connections can end before their first TCP keepalive",
 			pools(func(p *v1alpha1.DirectorPool) bool {
-				return p.Spec.IPVS.TCPTimeout.Duration == 0 || p.Spec.IPVS.TCPTimeout.Duration == defaultTCPTimeout
+				return p.Spec.IPVS.TCPTimeout.Duration < recommendedTCPTimeout
 			}),
 		},
 		{

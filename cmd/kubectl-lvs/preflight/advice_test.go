@@ -29,7 +29,7 @@ func newSite() site {
 		}
 	}
 	s := site{Facts: &Facts{}, in: &Installation{}}
-	s.in.Pods.Items = []corev1.Pod{pod("realserver", "--flow-cache"), pod("manager", "--services-without-class")}
+	s.in.Pods.Items = []corev1.Pod{pod("realserver", "--flow-cache"), pod("manager", "--services-without-class", "--internal-clients", "Auto")}
 	s.Services.Value.Items = []corev1.Service{{Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer}}}
 	s.Pools.Items = []v1alpha1.DirectorPool{{ObjectMeta: metav1.ObjectMeta{Name: "default"}}}
 	s.in.VirtualServers.Items = []v1alpha1.VirtualServer{{Spec: v1alpha1.VirtualServerSpec{
@@ -54,6 +54,14 @@ func checked(s site)     { s.vs.HealthChecks = []v1alpha1.HealthCheck{{Type: v1a
 func hosts(s site)       { s.vs.RealServers = []v1alpha1.RealServer{{Address: "192.0.2.9"}} }
 func withBGP(s site)     { s.pool.BGP = &v1alpha1.BGP{Peers: []v1alpha1.BGPPeer{{}}} }
 func ciliumProxy(s site) { s.Cilium.Value = map[string]string{"kube-proxy-replacement": "true"} }
+
+func ofService(s site) {
+	s.in.VirtualServers.Items[0].Labels = map[string]string{v1alpha1.LabelService: "web"}
+}
+
+func internalClients(mode string) func(site) {
+	return func(s site) { s.manager.Args = []string{"--services-without-class", "--internal-clients=" + mode} }
+}
 
 func virtualNodes(s site) {
 	s.Nodes.Value.Items = []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{hypervisorLabel: "true"}}}}
@@ -87,11 +95,16 @@ func TestAdvise(t *testing.T) {
 		{changes{buckets(0)}, ""},
 		{changes{func(s site) { s.in.LacksPodMonitor = true }}, "monitoring.podMonitor"},
 		{changes{func(s site) { s.in.LacksPrometheusRule = true }}, "monitoring.prometheusRule"},
-		{changes{func(s site) { s.manager.Args = nil }}, "services.withoutClass"},
-		{changes{byLabel}, "services.internalClients"},
-		{changes{byLabel, ciliumProxy}, ""},
-		{changes{byLabel, func(s site) { s.manager.Args = append(s.manager.Args, "--internal-clients=ClusterProxy") }}, ""},
-		{changes{policyFrom(networkingv1.NetworkPolicyPeer{IPBlock: &networkingv1.IPBlock{}})}, ""},
+		{changes{func(s site) { s.manager.Args = s.manager.Args[1:] }}, "services.withoutClass"},
+		{changes{ofService, byLabel}, "services.internalClients"},
+		{changes{ofService, byLabel, ciliumProxy}, ""},
+		{changes{ofService, byLabel, func(s site) { s.manager.Args = append(s.manager.Args, "--internal-clients=ClusterProxy") }}, ""},
+		{changes{ofService, policyFrom(networkingv1.NetworkPolicyPeer{IPBlock: &networkingv1.IPBlock{}})}, ""},
+		{changes{ofService, byLabel, func(s site) { s.vs.InternalClients = v1alpha1.InternalClientsClusterProxy }}, ""},
+		{changes{internalClients("Directors")}, "services.internalClients"},
+		{changes{internalClients("Directors"), ciliumProxy}, ""},
+		{changes{internalClients("ClusterProxy")}, ""},
+		{changes{func(s site) { s.pool.IPVS.TCPTimeout.Duration = time.Hour }}, "pool.ipvs.tcpTimeout"},
 		{changes{oneGroup}, "pool.election.groups"},
 		{changes{oneGroup, func(s site) { s.pool.Gateways = []v1alpha1.Gateway{{}} }}, ""},
 		{changes{oneGroup, func(s site) { s.vs.Addresses = s.vs.Addresses[:1] }}, ""},
