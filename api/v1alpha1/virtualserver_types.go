@@ -341,21 +341,6 @@ type SorryServer struct {
 	Port int32 `json:"port,omitempty"`
 }
 
-// Drain configures connection draining.
-type Drain struct {
-	// timeout is how long a removed real server, terminating pod or removed endpoint keeps its
-	// existing connections. Defaults to 30s. The server is removed earlier if its last connection
-	// ends. A pod's terminationGracePeriodSeconds should be at least this long. UDP clients move to
-	// another server immediately. The valid range is 0s to 24h.
-	// +kubebuilder:default="30s"
-	// +kubebuilder:validation:Type=string
-	// +kubebuilder:validation:MaxLength=32
-	// +kubebuilder:validation:Pattern=`^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$`
-	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('0s') && duration(self) <= duration('24h')",message="must be from 0s to 24h"
-	// +optional
-	Timeout *metav1.Duration `json:"timeout,omitempty"`
-}
-
 // SlowStart configures the gradual increase of a real server's weight.
 type SlowStart struct {
 	// duration is the time that a newly healthy real server takes to reach its full weight, in

@@ -41,6 +41,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/ping"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 	"github.com/lvs-operator/lvs-operator/internal/platform/notify"
@@ -134,6 +135,7 @@ func (c *cluster) directorConfig(k *kernel.Client, log *slog.Logger) director.Co
 		Leases:                &c.leases,
 		IsNode:                c.isNode,
 		Workers:               c.workers,
+		PodRuns:               c.podRuns,
 		StateDir:              o.stateDir,
 		ListDesired:           c.listDesired,
 		Changed:               c.vipChanged,
@@ -259,6 +261,11 @@ func (c *cluster) listDesired(ctx context.Context) (map[netstate.Key]struct{}, e
 func (c *cluster) isNode(addr netip.Addr) bool {
 	planner := c.planner.Load()
 	return planner != nil && planner.Shared.IsNode(addr)
+}
+
+func (c *cluster) podRuns(pod plan.PodAddress) bool {
+	planner := c.planner.Load()
+	return planner == nil || planner.Shared.PodRuns(pod)
 }
 
 func (c *cluster) workers() []netip.Addr {

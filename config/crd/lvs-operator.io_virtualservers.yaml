@@ -133,8 +133,8 @@ spec:
                     description: |-
                       timeout is how long a removed real server, terminating pod or removed endpoint keeps its
                       existing connections. Defaults to 30s. The server is removed earlier if its last connection
-                      ends. A pod's terminationGracePeriodSeconds should be at least this long. UDP clients move to
-                      another server immediately. The valid range is 0s to 24h.
+                      ends. A pod's terminationGracePeriodSeconds should be at least this long. It does not apply
+                      to UDP; see udpFlows. The valid range is 0s to 24h.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -142,6 +142,16 @@ spec:
                     - message: must be from 0s to 24h
                       rule: duration(self) >= duration('0s') && duration(self) <=
                         duration('24h')
+                  udpFlows:
+                    description: |-
+                      udpFlows determines what happens to the UDP flows of a terminating pod. With Move, the default,
+                      they move to another server immediately, which suits DNS. With Keep, they stay until the pod
+                      exits or is no longer ready, so that a call or a game can finish. The flows of a removed real
+                      server or endpoint always move.
+                    enum:
+                    - Move
+                    - Keep
+                    type: string
                 type: object
               egress:
                 description: |-

@@ -115,7 +115,7 @@ const maxRemoteEndpoints = 32
 
 // slimSlice keeps the endpoints of this node and those without a node. While one of this node's
 // endpoints is not ready it also keeps ready ones of other nodes, which the node's own clients then
-// use. Otherwise changes on other nodes must not wake the agent.
+// use. Otherwise changes on other nodes must not wake the agent: see remoteEndpoints.
 func slimSlice(slice *discoveryv1.EndpointSlice, node string) *discoveryv1.EndpointSlice {
 	slim := &discoveryv1.EndpointSlice{ObjectMeta: identity(slice.ObjectMeta), AddressType: slice.AddressType, Ports: slice.Ports}
 	slim.Labels = map[string]string{discoveryv1.LabelServiceName: slice.Labels[discoveryv1.LabelServiceName]}
@@ -135,6 +135,7 @@ func slimSlice(slice *discoveryv1.EndpointSlice, node string) *discoveryv1.Endpo
 	if unready {
 		slim.Endpoints = append(slim.Endpoints, remote...)
 	}
+	slim.Annotations = summarizeRemote(slice, node)
 	return slim
 }
 

@@ -95,7 +95,7 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 		c.startupEnd = c.Now().Add(startupGracePeriod)
 	}
 	c.OnSynced()
-	forwardWait, forwardErr := c.Forwarder.sync(ctx, in, c.readLive, c.startupEnd)
+	forwardWait, forwardErr := c.Forwarder.sync(ctx, c.Client, in, c.readLive, c.startupEnd)
 
 	state := nodeState{desired: c.vips.applied, observed: observed, starting: c.Now().Before(c.startupEnd)}
 	state.outcome = c.Forwarder.outcome()

@@ -56,7 +56,7 @@ type Replies interface {
 }
 
 // Forwarder programs the last hop: the node forwards traffic from directors to the pods that
-// directors cannot reach directly. All exported fields except Egress, Ejected and OnApplied are required.
+// directors cannot reach directly. All exported fields except Egress, Ejected, Diverted and OnApplied are required.
 type Forwarder struct {
 	LastHop     LastHop
 	Tunnels     Tunnels
@@ -71,16 +71,24 @@ type Forwarder struct {
 	Now  func() time.Time
 	// Ejected returns the pods of a VIP that passive failure detection has ejected.
 	Ejected func(netstate.Key) ejection.Set
+	// Diverted returns the ports for which local clients still have flows from a diversion.
+	Diverted func() []netstate.ServiceKey
 	// OnApplied receives the plan after each successful sync. It must not block.
 	OnApplied func(nodeplan.Plan)
 
-	last      lastSync
-	removals  serviceRemovals
+	last     lastSync
+	removals serviceRemovals
+	former   formerPods
+	checks   podChecks
+	senders  tunnelSenders
+	monitors monitors
+}
+
+// formerPods follows the pods that have flows, but get no new ones from this node.
+type formerPods struct {
 	linger    lingerTracker
 	vacancies vacancyTracker
-	checks    podChecks
-	senders   tunnelSenders
-	monitors  monitors
+	remote    remoteEndpoints
 }
 
 // monitors detect that the traffic of pods is lost.
@@ -100,7 +108,9 @@ type lastSync struct {
 }
 
 // sync plans and applies the last hop. It returns how soon to sync again, or 0.
-func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, startupEnd time.Time) (time.Duration, error) {
+func (f *Forwarder) sync(
+	ctx context.Context, cache client.Reader, in *inputs, readLive liveReader, startupEnd time.Time,
+) (time.Duration, error) {
 	next := f.plan(in)
 	if f.checks.update(f.Health, next.Probes, f.last.programmed) {
 		next = f.plan(in) // A rescheduled probe has just inherited the status of its predecessor.
@@ -124,8 +134,10 @@ func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, s
 	}
 	egressWait, egressErr := f.Egress.updateGrants(ctx, forEgress, readOnce, f.Now())
 	guardWait, guardErr := f.removals.delay(ctx, in, f.last.applied, &next, planLive, f.Now())
-	hop, tunneled, lingerWait := f.linger.update(f.last.applied, next, f.Now())
-	hop.Vacated = f.vacancies.update(in, next, f.Now())
+	hop, tunneled, lingerWait := f.former.linger.update(f.last.applied, next, f.Now())
+	if err := f.addFormerPods(ctx, cache, in, next, &hop); err != nil {
+		return 0, err
+	}
 	tunnelErr := f.prepareRoutes(ctx, in, &hop, tunneled)
 	f.markOwnReplies(hop, next.ReachedAt)
 	outgoing := f.planEgress(ctx, forEgress, hop, next)
@@ -148,13 +160,30 @@ func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, s
 	if len(f.checks.presumedUp) > 0 && f.Now().Before(startupEnd) {
 		wait = soonest(wait, startupPollInterval)
 	}
+	f.pollMonitors(ctx, next)
+	return wait, errors.Join(guardErr, egressErr, tunnelErr)
+}
+
+func (f *Forwarder) pollMonitors(ctx context.Context, next nodeplan.Plan) {
 	if len(next.Services) > 0 {
 		f.monitors.cilium.poll(ctx, f.Live, f.Now())
 		f.monitors.conntrack.poll(ctx, f.Connections, f.Now())
 	} else {
 		f.monitors.conntrack = conntrackMonitor{}
 	}
-	return wait, errors.Join(guardErr, egressErr, tunnelErr)
+}
+
+// addFormerPods adds what only conntrack needs to a table.
+func (f *Forwarder) addFormerPods(
+	ctx context.Context, cache client.Reader, in *inputs, next nodeplan.Plan, hop *netstate.LastHop,
+) (err error) {
+	hop.Vacated = f.former.vacancies.update(in, next, f.Now())
+	var diverted []netstate.ServiceKey
+	if f.Diverted != nil {
+		diverted = f.Diverted()
+	}
+	hop.Remote, err = f.former.remote.read(ctx, cache, in, *hop, diverted)
+	return err
 }
 
 func (f *Forwarder) plan(in *inputs) nodeplan.Plan {
@@ -238,7 +267,7 @@ func (f *Forwarder) outcome() conditions.NodeOutcome {
 	for name := range f.last.applied.VirtualServers {
 		outcome.ForwardedVirtualServers = append(outcome.ForwardedVirtualServers, name.String())
 	}
-	for name := range f.linger.servers {
+	for name := range f.former.linger.servers {
 		outcome.ForwardedVirtualServers = append(outcome.ForwardedVirtualServers, name.String())
 	}
 	for uid := range f.last.applied.Pods {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
-	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podstate"
 )
 
@@ -91,7 +91,8 @@ func gateCondition(pod *corev1.Pod) *corev1.PodCondition {
 // runs about once for each pod, which is cheaper than watching all Services.
 func (g *gateWriter) pendingService(ctx context.Context, in *inputs, pod *corev1.Pod) (string, error) {
 	for _, name := range slices.SortedFunc(maps.Keys(in.services()), func(a, b types.NamespacedName) int { return cmp.Compare(a.Name, b.Name) }) {
-		if name.Namespace != pod.Namespace || slices.ContainsFunc(in.endpoints[name], func(e plan.Endpoint) bool { return e.Pod == pod.UID }) {
+		isPod := func(e endpointslice.Endpoint) bool { return e.Pod == pod.UID }
+		if name.Namespace != pod.Namespace || slices.ContainsFunc(in.endpoints[name], isPod) {
 			continue
 		}
 		if g.services[name] == nil {

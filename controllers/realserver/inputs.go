@@ -17,6 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 )
 
 // inputs is the cluster state for one reconcile. Its objects are shared with the cache and must
@@ -35,7 +36,7 @@ type inputs struct {
 	planPods []plan.Pod
 	index    podIndex
 	// endpoints are the node's pods, and remote the ready pods of other nodes, by Service.
-	endpoints, remote map[types.NamespacedName][]plan.Endpoint
+	endpoints, remote map[types.NamespacedName][]endpointslice.Endpoint
 	// apiServers is the result of readAPIServers.
 	apiServers []netip.Addr
 	// snapshots is the result of buildSnapshots.
@@ -69,8 +70,8 @@ func (in *inputs) readEndpoints(ctx context.Context, reader client.Reader) error
 	for _, pod := range in.planPods {
 		local[pod.UID] = true
 	}
-	in.endpoints = map[types.NamespacedName][]plan.Endpoint{}
-	in.remote = map[types.NamespacedName][]plan.Endpoint{}
+	in.endpoints = map[types.NamespacedName][]endpointslice.Endpoint{}
+	in.remote = map[types.NamespacedName][]endpointslice.Endpoint{}
 	services, namespaces := in.services(), sets.New[string]()
 	for service := range services {
 		namespaces.Insert(service.Namespace)

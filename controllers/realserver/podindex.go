@@ -7,6 +7,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 )
 
 // podIndex finds the pods that a VirtualServer can select without scanning all pods. Its maps hold
@@ -35,7 +36,7 @@ func indexPods(pods []plan.Pod) podIndex {
 
 // candidates returns a superset of the pods that servers select or that are endpoints of their
 // Services, in their original order.
-func (x podIndex) candidates(servers []v1alpha1.VirtualServer, endpoints map[types.NamespacedName][]plan.Endpoint) []plan.Pod {
+func (x podIndex) candidates(servers []v1alpha1.VirtualServer, endpoints map[types.NamespacedName][]endpointslice.Endpoint) []plan.Pod {
 	var indexes []int
 	for i := range servers {
 		vs := &servers[i]

@@ -76,7 +76,7 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 	c.watches = deferredWatches{
 		{func(vs v1alpha1.VirtualServer) bool { return vs.Spec.ServiceName != "" || hasEgress(vs) }, func() error {
 			return running.Watch(source.Kind[client.Object](mgr.GetCache(), &discoveryv1.EndpointSlice{}, all,
-				changed(func(slice *discoveryv1.EndpointSlice) any { return versionless(slice.DeepCopy()) })))
+				changed(c.Forwarder.former.remote.relevantPart)))
 		}},
 		{generatedForService, func() error {
 			return running.Watch(source.Kind[client.Object](mgr.GetCache(), &v1alpha1.AddressClaim{}, all, snapshot.SpecChanged()))

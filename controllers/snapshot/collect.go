@@ -20,6 +20,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/egress"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 )
 
 // addTo adds to a snapshot the workloads that its VirtualServers depend on. If some of the required
@@ -37,7 +38,7 @@ func (w *Workloads) addTo(ctx context.Context, s *plan.Snapshot) (missing Kinds,
 	if required == 0 || err != nil {
 		return 0, err
 	}
-	c := collector{reader: w.reader, pods: map[types.UID]plan.Pod{}, endpoints: map[types.NamespacedName][]plan.Endpoint{}}
+	c := collector{reader: w.reader, pods: map[types.UID]plan.Pod{}, endpoints: map[types.NamespacedName][]endpointslice.Endpoint{}}
 	return 0, c.collect(ctx, s)
 }
 
@@ -86,7 +87,7 @@ func addressClaims(ctx context.Context, reader client.Reader, servers []v1alpha1
 type collector struct {
 	reader    client.Reader
 	pods      map[types.UID]plan.Pod
-	endpoints map[types.NamespacedName][]plan.Endpoint
+	endpoints map[types.NamespacedName][]endpointslice.Endpoint
 }
 
 func (c *collector) collect(ctx context.Context, s *plan.Snapshot) error {
@@ -224,9 +225,9 @@ func PlanPod(pod *corev1.Pod) plan.Pod {
 
 // PlanEndpoints converts the endpoints of a slice to the form that plans use. It takes the first
 // address of each, because discovery.k8s.io/v1 defines no meaning for the others.
-func PlanEndpoints(slice *discoveryv1.EndpointSlice) []plan.Endpoint {
+func PlanEndpoints(slice *discoveryv1.EndpointSlice) []endpointslice.Endpoint {
 	ports := planPorts(slice.Ports)
-	var all []plan.Endpoint
+	var all []endpointslice.Endpoint
 	for _, endpoint := range slice.Endpoints {
 		if len(endpoint.Addresses) == 0 {
 			continue
@@ -237,7 +238,7 @@ func PlanEndpoints(slice *discoveryv1.EndpointSlice) []plan.Endpoint {
 		}
 		conditions := endpoint.Conditions
 		ready := conditions.Ready == nil || *conditions.Ready
-		e := plan.Endpoint{Addr: addr.Unmap(), Ports: ports, Ready: ready, Serving: ready, Pod: podOf(endpoint).UID}
+		e := endpointslice.Endpoint{Addr: addr.Unmap(), Ports: ports, Ready: ready, Serving: ready, Pod: podOf(endpoint).UID}
 		if conditions.Serving != nil {
 			e.Serving = *conditions.Serving
 		}
@@ -247,10 +248,10 @@ func PlanEndpoints(slice *discoveryv1.EndpointSlice) []plan.Endpoint {
 	return all
 }
 
-func planPorts(ports []discoveryv1.EndpointPort) []plan.EndpointPort {
-	var all []plan.EndpointPort
+func planPorts(ports []discoveryv1.EndpointPort) []endpointslice.Port {
+	var all []endpointslice.Port
 	for _, port := range ports {
-		p := plan.EndpointPort{Protocol: netstate.TCP}
+		p := endpointslice.Port{Protocol: netstate.TCP}
 		if port.Protocol != nil {
 			switch *port.Protocol {
 			case corev1.ProtocolTCP:

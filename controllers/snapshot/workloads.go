@@ -3,6 +3,7 @@ package snapshot
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -84,6 +86,19 @@ func (w *Workloads) listIfSynced(ctx context.Context, kind Kinds, list client.Ob
 	if err := w.reader.List(ctx, list, options...); err != nil {
 		log.FromContext(ctx).Error(err, "Failed to list cached workloads", "kind", fmt.Sprintf("%T", list))
 	}
+}
+
+// PodRuns returns false only if the cache shows that no running pod has this name and address. It does not block.
+func (w *Workloads) PodRuns(pod plan.PodAddress) bool {
+	if w.missing(Pods) != 0 {
+		return true
+	}
+	var object corev1.Pod
+	if err := w.reader.Get(context.Background(), pod.Name, &object); err != nil {
+		return client.IgnoreNotFound(err) != nil
+	}
+	current := PlanPod(&object)
+	return !current.Finished && slices.Contains(current.Addresses, pod.Addr)
 }
 
 // watch starts the informer of a kind, and returns when it has synced or ctx is canceled.

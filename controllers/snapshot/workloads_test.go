@@ -17,6 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot/snapshottest"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 )
 
 var addresses = cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{})
@@ -103,8 +104,8 @@ func TestSnapshotHasPodsEndpointsAndPreparations(t *testing.T) {
 	if diff := cmp.Diff(wantPods, s.Pods, addresses); diff != "" {
 		t.Errorf("pods (-want +got):\n%s", diff)
 	}
-	ports := []plan.EndpointPort{{Name: "http", Protocol: netstate.TCP, Number: 80}}
-	wantEndpoints := map[types.NamespacedName][]plan.Endpoint{{Namespace: "shop", Name: "mail"}: {
+	ports := []endpointslice.Port{{Name: "http", Protocol: netstate.TCP, Number: 80}}
+	wantEndpoints := map[types.NamespacedName][]endpointslice.Endpoint{{Namespace: "shop", Name: "mail"}: {
 		{Addr: addr("10.0.0.3"), Ports: ports, Ready: true, Serving: true, Pod: mail.UID},
 		{Addr: addr("10.0.0.2"), Ports: ports, Serving: true, Terminating: true, Pod: web2.UID},
 		{Addr: addr("10.0.0.9"), Ports: ports, Ready: true, Serving: true, Pod: "uid-gone"},
@@ -215,11 +216,11 @@ func TestSlimPodKeepsGateAndDaemonSetOwner(t *testing.T) {
 func TestEndpointPorts(t *testing.T) {
 	for name, tc := range map[string]struct {
 		port discoveryv1.EndpointPort
-		want []plan.EndpointPort
+		want []endpointslice.Port
 	}{
-		"defaults to all TCP ports": {want: []plan.EndpointPort{{Protocol: netstate.TCP}}},
-		"UDP":                       {discoveryv1.EndpointPort{Protocol: new(corev1.ProtocolUDP), Port: new(int32(53))}, []plan.EndpointPort{{Protocol: netstate.UDP, Number: 53}}},
-		"SCTP":                      {discoveryv1.EndpointPort{Protocol: new(corev1.ProtocolSCTP), Port: new(int32(9))}, []plan.EndpointPort{{Protocol: netstate.SCTP, Number: 9}}},
+		"defaults to all TCP ports": {want: []endpointslice.Port{{Protocol: netstate.TCP}}},
+		"UDP":                       {discoveryv1.EndpointPort{Protocol: new(corev1.ProtocolUDP), Port: new(int32(53))}, []endpointslice.Port{{Protocol: netstate.UDP, Number: 53}}},
+		"SCTP":                      {discoveryv1.EndpointPort{Protocol: new(corev1.ProtocolSCTP), Port: new(int32(9))}, []endpointslice.Port{{Protocol: netstate.SCTP, Number: 9}}},
 		"unknown protocol":          {discoveryv1.EndpointPort{Protocol: new(corev1.Protocol("QUIC")), Port: new(int32(9))}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -44,6 +44,9 @@ func (s *Shared) ServiceOf(name types.NamespacedName) string {
 // IsNode reports whether an address belongs to a node.
 func (s *Shared) IsNode(addr netip.Addr) bool { return s.cluster.Nodes.HasAddress(addr) }
 
+// PodRuns is plan.Health.PodRuns.
+func (s *Shared) PodRuns(pod plan.PodAddress) bool { return s.cluster.Workloads.PodRuns(pod) }
+
 // Workers returns the addresses of the nodes that are not directors of this director's pool.
 func (s *Shared) Workers() []netip.Addr {
 	return s.cluster.Nodes.AddressesOutside(s.plans.currentSite().Pool)

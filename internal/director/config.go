@@ -29,6 +29,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -94,6 +95,8 @@ type Config struct {
 	IsNode func(netip.Addr) bool
 	// Workers is peerprobe.Config.Workers.
 	Workers func() []netip.Addr
+	// PodRuns is plan.Health.PodRuns. It must not wait for the API server, and may be nil.
+	PodRuns func(plan.PodAddress) bool
 	// APIServerCheck runs the health checks of that type. It may be nil.
 	APIServerCheck health.Checker
 	// ControlPlane is the API server's VIP, or the zero Addr.

@@ -115,6 +115,7 @@ func New(cfg Config) *Director {
 		Metrics: programmer.NewMetrics(cfg.Metrics), Log: cfg.Log,
 	})
 	d.Plans.Worker.SetUrgent(&d.Urgent)
+	d.Plans.Worker.SetPodRuns(cfg.PodRuns)
 	cfg.Metrics.MustRegister(routes.Collector(func() (string, *routes.Status) {
 		if s := d.current(); s != nil {
 			return s.name, s.routes.Status()

@@ -127,7 +127,7 @@ func (c *cluster) deliver(node int, pods map[string]int) {
 }
 
 func awaitCleanup(hop *lasthop.LastHop) {
-	for hop.Cleaning() {
+	for hop.Flows().Running() {
 		time.Sleep(time.Millisecond)
 	}
 }

@@ -32,11 +32,30 @@ type LastHop struct {
 	// Vacated has the sorted addresses of each service's deleted pods. Their connections end, because another pod
 	// may get the address. No rule depends on it, so Equal ignores it.
 	Vacated map[ServiceKey][]netip.Addr
-	Egress  Egress
+	// Remote has the UDP endpoints of other nodes that may keep their flows, by VIP. It has a key for each existing VIP that
+	// is delivered or has diverted flows. Equal ignores it too.
+	Remote map[netip.Addr][]Endpoints
+	// Retained are the single ports without a local pod for which local clients still have diverted flows. The table's
+	// writer finds them in conntrack.
+	Retained map[ServiceKey]Present
+	Egress   Egress
+}
+
+// Endpoints are all combinations of some addresses and ports.
+type Endpoints struct {
+	Addrs []netip.Addr
+	Ports []uint16
+}
+
+// Contain reports whether they include an endpoint.
+func (e Endpoints) Contain(endpoint netip.AddrPort) bool {
+	return slices.Contains(e.Ports, endpoint.Port()) && slices.Contains(e.Addrs, endpoint.Addr())
 }
 
 // Empty reports whether the node needs no rules.
-func (h LastHop) Empty() bool { return len(h.Delivered)+len(h.Services)+len(h.Egress.Sources) == 0 }
+func (h LastHop) Empty() bool {
+	return len(h.Delivered)+len(h.Services)+len(h.Retained)+len(h.Egress.Sources) == 0
+}
 
 // ServicePorts holds the ports of the services that have more than one.
 type ServicePorts map[ServiceKey][]PortRange
@@ -72,6 +91,11 @@ func (p ServicePorts) HasRanges() bool {
 // 0x4000 and 0x8000, Calico 0xffff0000 and Cilium 0x0f00.
 const ReplyMark = 0x1000
 
+// MasqueradeMark is the connection mark bit that distinguishes the last hop's connections to Backends.Remote and
+// Backends.Masqueraded from kube-proxy's. Matching the original destination would also work, but the library encodes that
+// match in a form that crashes the nft command.
+const MasqueradeMark = 0x2000
+
 // Backends are the pods of one service on one node.
 type Backends struct {
 	// Pods is sorted, has no duplicates and is not empty.
@@ -79,6 +103,8 @@ type Backends struct {
 	// Failed are the sorted pods whose open connections are reset. They may also be in Pods if
 	// there is no alternative.
 	Failed []netip.Addr
+	// Finishing are the terminating pods that keep their UDP flows. No rule depends on them, so Equal ignores them.
+	Finishing []Backend
 	// Masqueraded are the sorted pods that see the node's address instead of the client's, because
 	// their replies would otherwise bypass the node.
 	Masqueraded []netip.Addr
@@ -115,7 +141,7 @@ func (b Backend) Compare(other Backend) int {
 	return cmp.Or(b.Addr.Compare(other.Addr), cmp.Compare(b.Port, other.Port))
 }
 
-// Preferred returns the backends that flows of the node's own clients may keep using.
+// Preferred returns the backends that get the new flows of the node's own clients.
 func (b Backends) Preferred() []Backend {
 	if b.Diverted {
 		return b.Remote
@@ -127,7 +153,8 @@ func (b Backends) Preferred() []Backend {
 func (h LastHop) Equal(other LastHop) bool {
 	return maps.Equal(h.Delivered, other.Delivered) && maps.EqualFunc(h.Services, other.Services, Backends.Equal) &&
 		maps.EqualFunc(h.Ports, other.Ports, slices.Equal) && slices.Equal(h.Uplinks, other.Uplinks) && h.Egress.Equal(other.Egress) &&
-		maps.Equal(h.Tunneled, other.Tunneled) && slices.Equal(h.Returning, other.Returning) && slices.Equal(h.Bridged, other.Bridged)
+		maps.Equal(h.Tunneled, other.Tunneled) && slices.Equal(h.Returning, other.Returning) && slices.Equal(h.Bridged, other.Bridged) &&
+		maps.Equal(h.Retained, other.Retained)
 }
 
 // Equal reports whether both have the same pods and settings.

@@ -85,3 +85,31 @@ func (s State) hasPort(k GuardKey) bool {
 	}
 	return false
 }
+
+// RangeIndex holds the port ranges of each VIP.
+type RangeIndex map[Key][]PortRange
+
+// Ranges indexes the ranges of all services.
+func (p ServicePorts) Ranges() RangeIndex {
+	index := RangeIndex{}
+	for service, list := range p {
+		for _, ports := range list {
+			if ports.First != ports.Last {
+				index[service.Key] = append(index[service.Key], ports)
+			}
+		}
+	}
+	return index
+}
+
+// ServiceAt returns the unmarked key of a port. For a port in a range, it has the first port of that range.
+func (index RangeIndex) ServiceAt(protocol Protocol, at netip.AddrPort) (key ServiceKey, inRange bool) {
+	key = ServiceKey{Key: Key{Addr: at.Addr()}, Protocol: protocol, Port: at.Port()}
+	for _, ports := range index[key.Key] {
+		if ports.Contains(protocol, at.Port()) {
+			key.Port = ports.First
+			return key, true
+		}
+	}
+	return key, false
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/adminstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/plan/forwarding"
 	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
@@ -53,7 +54,7 @@ type candidate struct {
 	// anyPort means that the candidate listens on the port that clients connect to. Otherwise ports
 	// lists those of its EndpointSlices.
 	anyPort bool
-	ports   [][]EndpointPort
+	ports   [][]endpointslice.Port
 	// method is how packets reach the candidate. node is set if they go through its node.
 	method forwarding.Method
 	node   netip.Addr
@@ -72,6 +73,11 @@ func (c *candidate) out() bool {
 // it is gone, instead of for the drain timeout.
 func (c *candidate) keepsConnections() bool {
 	return (c.method.ViaNode || c.keepsOpen) && c.terminating != "" && c.excluded == nil && c.admin.State != v1alpha1.RealServerDisabled
+}
+
+// keepsUDPFlows is keepsConnections for UDP. A pod that fails its readiness probe loses its flows, as behind kube-proxy.
+func (c *candidate) keepsUDPFlows(vs *parsed.VirtualServer) bool {
+	return vs.Policy.KeepUDP && c.pod != nil && c.rank() == nodeplan.Terminating && !refusesAtZero(vs.Service)
 }
 
 // compare orders candidates with the same address, best first. Pods share an address if they use
@@ -110,6 +116,7 @@ func (c *candidate) server() Server {
 	server := Server{Weight: c.weight, State: c.admin.State, Why: c.admin.Why()}
 	if c.pod != nil {
 		server.Pod = c.pod.Name.Name
+		server.HostNetwork = c.pod.HostNetwork
 	}
 	switch {
 	case c.terminating != "":

@@ -11,6 +11,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
@@ -75,7 +76,7 @@ func (r *resolver) resolveCheckEndpoints(vs *parsed.VirtualServer) {
 		vs.Checks[i].Endpoint = netip.IPv4Unspecified()
 		name := types.NamespacedName{Namespace: vs.Name.Namespace, Name: vs.Checks[i].Service}
 		var ready []netip.Addr
-		for _, e := range mergeEndpoints(r.snapshot.Endpoints[name]) {
+		for e := range endpointslice.Merge(r.snapshot.Endpoints[name]) {
 			if e.Ready && !e.Terminating && r.mayProbe(&e.Endpoint, vs) {
 				ready = append(ready, e.Addr)
 			}
@@ -88,7 +89,7 @@ func (r *resolver) resolveCheckEndpoints(vs *parsed.VirtualServer) {
 
 // mayProbe reports whether a director may probe an endpoint. Directors run in the host network, and
 // any user who can write EndpointSlices can list any address.
-func (r *resolver) mayProbe(e *Endpoint, vs *parsed.VirtualServer) bool {
+func (r *resolver) mayProbe(e *endpointslice.Endpoint, vs *parsed.VirtualServer) bool {
 	if _, isPod := r.pods.podOf(e, vs.Name.Namespace); isPod {
 		return true
 	}
@@ -132,7 +133,7 @@ func (c *candidate) belongsToService(target health.Target) bool {
 	if target.Type == health.DNS || target.Type == health.UDP {
 		protocol = netstate.UDP
 	}
-	return slices.ContainsFunc(slices.Concat(c.ports...), func(p EndpointPort) bool {
+	return slices.ContainsFunc(slices.Concat(c.ports...), func(p endpointslice.Port) bool {
 		return p.Number == target.Port && p.Protocol == protocol
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
@@ -64,28 +65,28 @@ func TestCheckEndpointSelection(t *testing.T) {
 	}
 	checker, foreign := makePod("checker", "10.244.1.5"), makePod("stranger", "10.244.1.6")
 	foreign.Name.Namespace = "other"
-	behind := func(pod Pod, ready bool) Endpoint {
-		return Endpoint{Addr: pod.Addresses[0], Pod: pod.UID, Ready: ready}
+	behind := func(pod Pod, ready bool) endpointslice.Endpoint {
+		return endpointslice.Endpoint{Addr: pod.Addresses[0], Pod: pod.UID, Ready: ready}
 	}
 	name := types.NamespacedName{Namespace: "shop", Name: "checks"}
 	service := v1alpha1.HTTPEndpoint{ServiceName: "checks"}
 	for about, tc := range map[string]struct {
 		endpoint  v1alpha1.HTTPEndpoint
-		endpoints []Endpoint
+		endpoints []endpointslice.Endpoint
 		want      string
 	}{
 		"a host":                          {v1alpha1.HTTPEndpoint{Address: "192.168.11.140"}, nil, "192.168.11.140"},
 		"a host that is not allowed":      {v1alpha1.HTTPEndpoint{Address: "169.254.1.1"}, nil, "RealServerNotAllowed"},
-		"a pod":                           {service, []Endpoint{behind(checker, true)}, "10.244.1.5"},
-		"a pod that is not ready":         {service, []Endpoint{behind(checker, false)}, "0.0.0.0"},
-		"a pod in another namespace":      {service, []Endpoint{behind(foreign, true)}, "0.0.0.0"},
-		"an endpoint that is not allowed": {service, []Endpoint{{Addr: netip.MustParseAddr("10.9.9.9"), Ready: true}}, "0.0.0.0"},
-		"an allowed host":                 {service, []Endpoint{{Addr: netip.MustParseAddr("192.168.11.141"), Ready: true}}, "192.168.11.141"},
+		"a pod":                           {service, []endpointslice.Endpoint{behind(checker, true)}, "10.244.1.5"},
+		"a pod that is not ready":         {service, []endpointslice.Endpoint{behind(checker, false)}, "0.0.0.0"},
+		"a pod in another namespace":      {service, []endpointslice.Endpoint{behind(foreign, true)}, "0.0.0.0"},
+		"an endpoint that is not allowed": {service, []endpointslice.Endpoint{{Addr: netip.MustParseAddr("10.9.9.9"), Ready: true}}, "0.0.0.0"},
+		"an allowed host":                 {service, []endpointslice.Endpoint{{Addr: netip.MustParseAddr("192.168.11.141"), Ready: true}}, "192.168.11.141"},
 		"no endpoint":                     {service, nil, "0.0.0.0"},
 	} {
 		t.Run(about, func(t *testing.T) {
 			s := testSnapshot("192.168.11.200", script(tc.endpoint))
-			s.Pods, s.Endpoints = []Pod{checker, foreign}, map[types.NamespacedName][]Endpoint{name: tc.endpoints}
+			s.Pods, s.Endpoints = []Pod{checker, foreign}, map[types.NamespacedName][]endpointslice.Endpoint{name: tc.endpoints}
 			desired, rejections := For(s)
 			if len(rejections) > 0 {
 				if rejections[0].Reason != tc.want {

@@ -11,13 +11,14 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 )
 
 func TestDeclaredChecksReachOnlyTheServicesPods(t *testing.T) {
 	pod := on("node-1", makePod("a", "10.244.1.5"))
 	onNode := on("node-1", makePod("a", "192.168.11.31"), inHostNetwork)
 	addHost := func(s *Snapshot) {
-		port := EndpointPort{Name: "http", Protocol: netstate.TCP, Number: 80}
+		port := endpointslice.Port{Name: "http", Protocol: netstate.TCP, Number: 80}
 		s.Endpoints[webService] = append(s.Endpoints[webService], endpointAt("192.168.11.135", port))
 	}
 	addRealServer := func(s *Snapshot) {

@@ -1,7 +1,11 @@
 package plan
 
 import (
+	"net/netip"
+	"slices"
 	"time"
+
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
@@ -17,11 +21,48 @@ import (
 // With a netstate.Ordered scheduler even an idle destination stays for the full timeout, so that
 // all directors keep the same hash table.
 func (e *evaluation) drain() {
+	e.recordPods()
 	for key := range e.have.Destinations {
-		if e.isRemoved(key) && (!e.isIdle(key) || e.ordered(key.Service)) {
+		unused := e.isIdle(key) && !e.ordered(key.Service)
+		if e.isRemoved(key) && !unused && !e.lostItsPods(key) {
 			e.keepDraining(key, e.desired.Policy(key.Service).DrainTimeout)
 		}
 	}
+}
+
+// PodAddress identifies a pod.
+type PodAddress struct {
+	Name types.NamespacedName
+	Addr netip.Addr
+}
+
+// recordPods omits pods in the host network, whose connections the node's kernel finishes after their exit.
+func (e *evaluation) recordPods() {
+	if e.health.PodRuns == nil {
+		return
+	}
+	e.later.Pods = map[netstate.DestinationKey][]PodAddress{}
+	for key, server := range e.desired.Servers {
+		if _, used := e.desired.State.Destinations[key]; !used || server.Pod == "" || server.HostNetwork {
+			continue
+		}
+		pod := PodAddress{types.NamespacedName{Namespace: e.desired.Owners[key.Service].Namespace, Name: server.Pod}, key.Addr}
+		if delivered, found := e.desired.Delivered[key]; found {
+			key = delivered.Node(key)
+		}
+		e.later.Pods[key] = append(e.later.Pods[key], pod)
+	}
+}
+
+// lostItsPods reports whether a removed destination has nothing left to drain. The director has not seen the pods' resets,
+// and its entries would lead a client that reconnects from the same port to that destination again.
+func (e *evaluation) lostItsPods(key netstate.DestinationKey) bool {
+	pods := e.memory.Pods[key]
+	if len(pods) == 0 {
+		return false
+	}
+	e.later.Pods[key] = pods
+	return !slices.ContainsFunc(pods, e.health.PodRuns)
 }
 
 // keepDraining keeps a destination at weight 0. It returns false if the timeout has expired.

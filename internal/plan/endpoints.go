@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"net/netip"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -9,40 +8,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/plan/adminstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
-
-// endpointKey identifies an endpoint, which can appear in two slices while a Service changes.
-type endpointKey struct {
-	addr netip.Addr
-	pod  types.UID
-}
-
-// endpoint combines all entries of one endpoint.
-type endpoint struct {
-	Endpoint
-	// ports has one list for each slice that contains the endpoint.
-	ports [][]EndpointPort
-}
-
-// mergeEndpoints deduplicates endpoints. A merged endpoint is ready or serving only if all its
-// entries are, and terminating if any is.
-func mergeEndpoints(all []Endpoint) map[endpointKey]*endpoint {
-	once := make(map[endpointKey]*endpoint, len(all))
-	for _, e := range all {
-		key := endpointKey{e.Addr, e.Pod}
-		known, again := once[key]
-		if !again {
-			once[key] = &endpoint{e, [][]EndpointPort{e.Ports}}
-			continue
-		}
-		known.ports = append(known.ports, e.Ports)
-		known.Ready, known.Serving = known.Ready && e.Ready, known.Serving && e.Serving
-		known.Terminating = known.Terminating || e.Terminating
-	}
-	return once
-}
 
 // addEndpoints adds the endpoints of the Service. It skips pods that podSelector also selects: for
 // them the pod's own readiness counts, and the Service's ports do not apply.
@@ -50,7 +19,7 @@ func (r *resolver) addEndpoints(vs *parsed.VirtualServer, add func(*candidate)) 
 	if vs.Selection.Service == "" {
 		return
 	}
-	for _, e := range mergeEndpoints(r.serviceEndpoints(vs)) {
+	for e := range endpointslice.Merge(r.serviceEndpoints(vs)) {
 		if !r.ofFamily(e.Addr) {
 			continue
 		}
@@ -59,12 +28,12 @@ func (r *resolver) addEndpoints(vs *parsed.VirtualServer, add func(*candidate)) 
 		case isPod && vs.Selection.Selects(pod.Labels):
 			continue
 		case isPod:
-			next = r.podCandidate(e.Addr, pod, vs, e.ports)
+			next = r.podCandidate(e.Addr, pod, vs, e.AllPorts)
 		default:
 			next = r.hostCandidate(&e.Endpoint, vs)
 		}
 		// With publishNotReadyAddresses an endpoint is ready although it is not serving.
-		next.ports, next.serving = e.ports, e.Serving || e.Ready
+		next.ports, next.serving = e.AllPorts, e.Serving || e.Ready
 		next.keepsOpen = vs.ForService() && !refusesAtZero(vs.Service)
 		if e.Terminating && next.terminating == "" {
 			next.terminating = EndpointTerminating
@@ -92,24 +61,21 @@ func keepLastPods(vs *parsed.VirtualServer, candidates []*candidate) {
 }
 
 // serviceEndpoints returns the endpoints of the VirtualServer's Service, if it has one.
-func (r *resolver) serviceEndpoints(vs *parsed.VirtualServer) []Endpoint {
+func (r *resolver) serviceEndpoints(vs *parsed.VirtualServer) []endpointslice.Endpoint {
 	if vs.Selection.Service == "" {
 		return nil
 	}
 	return r.snapshot.Endpoints[types.NamespacedName{Namespace: vs.Name.Namespace, Name: vs.Selection.Service}]
 }
 
-// proxyHasEndpoint reports whether the cluster's proxy has an endpoint of the VIP's family. Without a
-// ready one, it uses those that are terminating but still serving (KEP-1669).
+// proxyHasEndpoint reports whether the cluster's proxy has an endpoint of the VIP's family.
 func (r *resolver) proxyHasEndpoint(vs *parsed.VirtualServer) bool {
-	return slices.ContainsFunc(r.serviceEndpoints(vs), func(e Endpoint) bool {
-		return r.ofFamily(e.Addr) && (e.Ready || e.Serving && e.Terminating)
-	})
+	return slices.ContainsFunc(r.serviceEndpoints(vs), func(e endpointslice.Endpoint) bool { return r.ofFamily(e.Addr) && e.Usable() })
 }
 
 // podOf returns the pod that an endpoint refers to, provided that the pod is in the namespace and
 // has the endpoint's address. Any user who can write EndpointSlices can forge the reference.
-func (i *podIndex) podOf(e *Endpoint, namespace string) (*Pod, bool) {
+func (i *podIndex) podOf(e *endpointslice.Endpoint, namespace string) (*Pod, bool) {
 	pod, known := i.byUID[e.Pod]
 	if !known || pod.Name.Namespace != namespace || !slices.Contains(pod.Addresses, e.Addr) {
 		return nil, false
@@ -123,7 +89,7 @@ func (i *podIndex) podOf(e *Endpoint, namespace string) (*Pod, bool) {
 //
 // An endpoint that refers to an unknown pod is always excluded. The pod may be deleted or not
 // cached yet, and is not known to have the VIP.
-func (r *resolver) hostCandidate(e *Endpoint, vs *parsed.VirtualServer) *candidate {
+func (r *resolver) hostCandidate(e *endpointslice.Endpoint, vs *parsed.VirtualServer) *candidate {
 	next := &candidate{
 		addr:   e.Addr,
 		source: fromEndpoint,

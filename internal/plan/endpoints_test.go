@@ -10,6 +10,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
@@ -17,7 +18,7 @@ func TestForEndpointsThatArePods(t *testing.T) {
 	serving := plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Enabled"}, Destination: 1}
 	leaving := plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Disabled"}, Destination: -1}
 	unknownPod := plannedServer{Server: Server{Weight: 1, State: "Enabled", Reason: "PodNotUsable"}, Destination: -1}
-	endpoint := func(change func(*Endpoint)) func(*Snapshot) {
+	endpoint := func(change func(*endpointslice.Endpoint)) func(*Snapshot) {
 		return func(s *Snapshot) { change(&s.Endpoints[webService][0]) }
 	}
 	for name, tc := range map[string]struct {
@@ -30,15 +31,15 @@ func TestForEndpointsThatArePods(t *testing.T) {
 			change: func(s *Snapshot) { s.Pods[0].Ready = false }, want: serving,
 		},
 		"not ready": {
-			change: endpoint(func(e *Endpoint) { e.Ready = false }),
+			change: endpoint(func(e *endpointslice.Endpoint) { e.Ready = false }),
 			want:   plannedServer{Server: serving.Server, Destination: 1, Unready: "its Service endpoint is not ready"},
 		},
 		"terminating, and not ready, and serving": {
-			change: endpoint(func(e *Endpoint) { e.Ready, e.Terminating = false, true }),
+			change: endpoint(func(e *endpointslice.Endpoint) { e.Ready, e.Terminating = false, true }),
 			want:   leaving, wantWhy: "its Service endpoint is terminating",
 		},
 		"terminating and published as ready": {
-			change: endpoint(func(e *Endpoint) { e.Terminating = true }),
+			change: endpoint(func(e *endpointslice.Endpoint) { e.Terminating = true }),
 			want:   leaving, wantWhy: "its Service endpoint is terminating",
 		},
 		"its pod is terminating": {
@@ -61,7 +62,7 @@ func TestForEndpointsThatArePods(t *testing.T) {
 			want:   plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Enabled", Reason: "NotPrepared"}, Destination: -1},
 		},
 		"no pod has that UID": {
-			change: endpoint(func(e *Endpoint) { e.Pod = "web-0" }), want: unknownPod,
+			change: endpoint(func(e *endpointslice.Endpoint) { e.Pod = "web-0" }), want: unknownPod,
 		},
 		"the pod has finished":            {change: func(s *Snapshot) { s.Pods[0].Finished = true }, want: unknownPod},
 		"the pod has another address":     {change: func(s *Snapshot) { s.Pods[0].Addresses[0] = netip.MustParseAddr("192.168.11.109") }, want: unknownPod},
@@ -83,7 +84,7 @@ func TestForEndpointsThatArePods(t *testing.T) {
 			change: func(s *Snapshot) {
 				again := s.Endpoints[webService][0]
 				again.Terminating = true
-				s.Endpoints[webService] = append([]Endpoint{again}, s.Endpoints[webService]...)
+				s.Endpoints[webService] = append([]endpointslice.Endpoint{again}, s.Endpoints[webService]...)
 			},
 			want: leaving, wantWhy: "its Service endpoint is terminating",
 		},
@@ -223,49 +224,49 @@ func TestForEndpointsWithoutPods(t *testing.T) {
 }
 
 func TestForEndpointsOfOtherServicesAndFamilies(t *testing.T) {
-	s := serviceSnapshot(nil, endpointAt("fd00:11::150", http), Endpoint{Ready: true})
-	s.Endpoints[types.NamespacedName{Namespace: "shop", Name: "db"}] = []Endpoint{endpointAt("192.168.11.150", http)}
-	s.Endpoints[types.NamespacedName{Namespace: "blog", Name: "web"}] = []Endpoint{endpointAt("192.168.11.151", http)}
+	s := serviceSnapshot(nil, endpointAt("fd00:11::150", http), endpointslice.Endpoint{Ready: true})
+	s.Endpoints[types.NamespacedName{Namespace: "shop", Name: "db"}] = []endpointslice.Endpoint{endpointAt("192.168.11.150", http)}
+	s.Endpoints[types.NamespacedName{Namespace: "blog", Name: "web"}] = []endpointslice.Endpoint{endpointAt("192.168.11.151", http)}
 	if desired := mustPlan(t, s); len(desired.Servers) > 0 {
 		t.Errorf("servers = %v, want none", desired.Servers)
 	}
 }
 
 func TestForServicePorts(t *testing.T) {
-	tcp := func(name string, number uint16) EndpointPort {
-		return EndpointPort{Name: name, Protocol: netstate.TCP, Number: number}
+	tcp := func(name string, number uint16) endpointslice.Port {
+		return endpointslice.Port{Name: name, Protocol: netstate.TCP, Number: number}
 	}
-	udp := EndpointPort{Protocol: netstate.UDP, Number: 80}
+	udp := endpointslice.Port{Protocol: netstate.UDP, Number: 80}
 	for name, tc := range map[string]struct {
 		port  v1alpha1.Port
-		ports []EndpointPort
+		ports []endpointslice.Port
 		// wantMessage is empty if the endpoint is a destination.
 		wantMessage string
 	}{
-		"by number":                        {port: v1alpha1.Port{Port: 80}, ports: []EndpointPort{tcp("", 80)}},
-		"by number, though it has a name":  {port: v1alpha1.Port{Port: 80}, ports: []EndpointPort{tcp("metrics", 9090), tcp("http", 80)}},
-		"by name":                          {port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []EndpointPort{tcp("http", 80), tcp("alt", 8080)}},
-		"by number if the name is missing": {port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []EndpointPort{tcp("web", 80)}},
-		"all ports":                        {port: v1alpha1.Port{Port: 80}, ports: []EndpointPort{tcp("", 0)}},
-		"all ports, by name":               {port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []EndpointPort{tcp("http", 0)}},
-		"by number if the name has another protocol": {port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []EndpointPort{{Name: "http", Protocol: netstate.UDP, Number: 81}, tcp("web", 80)}},
+		"by number":                        {port: v1alpha1.Port{Port: 80}, ports: []endpointslice.Port{tcp("", 80)}},
+		"by number, though it has a name":  {port: v1alpha1.Port{Port: 80}, ports: []endpointslice.Port{tcp("metrics", 9090), tcp("http", 80)}},
+		"by name":                          {port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []endpointslice.Port{tcp("http", 80), tcp("alt", 8080)}},
+		"by number if the name is missing": {port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []endpointslice.Port{tcp("web", 80)}},
+		"all ports":                        {port: v1alpha1.Port{Port: 80}, ports: []endpointslice.Port{tcp("", 0)}},
+		"all ports, by name":               {port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []endpointslice.Port{tcp("http", 0)}},
+		"by number if the name has another protocol": {port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []endpointslice.Port{{Name: "http", Protocol: netstate.UDP, Number: 81}, tcp("web", 80)}},
 		"another number": {
-			port: v1alpha1.Port{Port: 80}, ports: []EndpointPort{tcp("http", 8080)},
+			port: v1alpha1.Port{Port: 80}, ports: []endpointslice.Port{tcp("http", 8080)},
 			wantMessage: "the Service targets port 8080/TCP (http), but clients connect to 80/TCP",
 		},
 		"the name takes precedence over the number": {
-			port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []EndpointPort{tcp("alt", 80), tcp("http", 8080)},
+			port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []endpointslice.Port{tcp("alt", 80), tcp("http", 8080)},
 			wantMessage: "the Service targets port 8080/TCP (http), but",
 		},
 		"several others, in order": {
-			port: v1alpha1.Port{Port: 80}, ports: []EndpointPort{tcp("b", 8081), tcp("a", 8080), tcp("b", 8081)},
+			port: v1alpha1.Port{Port: 80}, ports: []endpointslice.Port{tcp("b", 8081), tcp("a", 8080), tcp("b", 8081)},
 			wantMessage: "port 8080/TCP (a) or 8081/TCP (b), but clients",
 		},
 		"another protocol": {
-			port: v1alpha1.Port{Port: 80}, ports: []EndpointPort{udp},
+			port: v1alpha1.Port{Port: 80}, ports: []endpointslice.Port{udp},
 			wantMessage: "the Service has no TCP port, but clients connect to 80/TCP",
 		},
-		"matching protocol": {port: v1alpha1.Port{Port: 80, Protocol: "UDP"}, ports: []EndpointPort{tcp("", 81), udp}},
+		"matching protocol": {port: v1alpha1.Port{Port: 80, Protocol: "UDP"}, ports: []endpointslice.Port{tcp("", 81), udp}},
 		"none":              {port: v1alpha1.Port{Port: 80}, wantMessage: "the Service has no TCP port"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -289,7 +290,7 @@ func TestForServicePorts(t *testing.T) {
 }
 
 func TestForMatchesServicePortsIndependently(t *testing.T) {
-	s := serviceSnapshot(nil, endpointAt("192.168.11.150", http), endpointAt("192.168.11.150", EndpointPort{Name: "tls", Protocol: netstate.TCP, Number: 8443}))
+	s := serviceSnapshot(nil, endpointAt("192.168.11.150", http), endpointAt("192.168.11.150", endpointslice.Port{Name: "tls", Protocol: netstate.TCP, Number: 8443}))
 	s.VirtualServers[0].Spec.Ports = []v1alpha1.Port{{Name: "http", Port: 80}, {Name: "tls", Port: 443}}
 	desired := mustPlan(t, s)
 	want := map[netstate.DestinationKey]netstate.Destination{

@@ -16,6 +16,8 @@ import (
 type Memory struct {
 	// Draining holds the start time of each drain.
 	Draining map[netstate.DestinationKey]time.Time
+	// Pods has the pods behind each destination, including a draining one. It is set only with Health.PodRuns.
+	Pods map[netstate.DestinationKey][]PodAddress
 	// Ramping holds the start time of each slow start in progress.
 	Ramping map[netstate.DestinationKey]time.Time
 	// FullWeight is the set of destinations that have finished slow start; weight changes apply to
@@ -40,6 +42,8 @@ type Health struct {
 	Ejected     ejection.Set
 	// Followed holds the servers that the active director chose for floating services.
 	Followed map[netstate.DestinationKey]bool
+	// PodRuns returns false if no pod has this name and address any longer.
+	PodRuns func(PodAddress) bool
 }
 
 // Evaluate returns the state to program for one VIP, the Memory for the next call, and the delay

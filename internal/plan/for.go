@@ -112,7 +112,10 @@ func (d *Desired) addDestinations(
 	for _, candidate := range candidates {
 		key, mismatch := candidate.destinationKey(vs, service, ports, only)
 		server := candidate.server()
-		leaves := candidate.keepsConnections() && service.Protocol != netstate.UDP
+		leaves := candidate.keepsConnections()
+		if service.Protocol == netstate.UDP {
+			leaves = candidate.keepsUDPFlows(vs)
+		}
 		if candidate.out() && !leaves {
 			d.Servers[key] = server
 			continue

@@ -13,6 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/plan/forwarding"
 	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
@@ -32,7 +33,7 @@ type AgentView struct {
 	InServiceSince map[netstate.DestinationKey]time.Time
 	Now            time.Time
 	// Remote are ready endpoints on other nodes, by Service. The list may be incomplete.
-	Remote map[types.NamespacedName][]Endpoint
+	Remote map[types.NamespacedName][]endpointslice.Endpoint
 	// TracksReplies reports whether the replies of a pod on the directors' network pass through the
 	// node's connection tracking. Nil means that they do not.
 	TracksReplies func(pod netip.Addr) bool
@@ -124,6 +125,7 @@ func (v *AgentView) addPods(
 			Backend: netstate.Backend{Addr: c.addr, Port: key.Port, Weight: 1}, Checks: probesOf(checks),
 			Rank: c.rank(), Health: v.watch(result, c, checks), Unready: c.unready != "", Terminating: c.terminating != "",
 			KeepsOpen: c.keepsOpen || c.weight == 0 || c.admin.State == v1alpha1.RealServerDrained,
+			KeepsUDP:  c.keepsUDPFlows(vs),
 		}
 		if !equalWeights {
 			pod.Weight = v.weight(c.weight, checks)
@@ -168,7 +170,7 @@ func (v *AgentView) remote(vs *parsed.VirtualServer, service netstate.ServiceKey
 		if _, drained := vs.Drained.Addresses[e.Addr]; drained || e.Addr.BitLen() != vip.BitLen() || !admission.IsUnicast(e.Addr) {
 			continue
 		}
-		pod := candidate{method: forwarding.Node, ports: [][]EndpointPort{e.Ports}}
+		pod := candidate{method: forwarding.Node, ports: [][]endpointslice.Port{e.Ports}}
 		if key, mismatch := pod.destinationKey(vs, service, ports, only); mismatch == nil {
 			remote = append(remote, netstate.Backend{Addr: e.Addr, Port: key.Port, Weight: 1})
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 )
 
 // routedSnapshot has three nodes on the directors' network, which forward shop/web to the pods.
@@ -101,13 +102,15 @@ func TestExplicitForwardingMethodAppliesToAllPods(t *testing.T) {
 
 func TestTargetPort(t *testing.T) {
 	pod := on("node-1", makePod("a", "10.244.1.5"))
-	pod.Ports = []EndpointPort{{Name: "web", Protocol: netstate.TCP, Number: 8081}}
-	slice := func(ports ...EndpointPort) []Endpoint { return []Endpoint{endpointOf(&pod, ports...)} }
-	metrics := EndpointPort{Name: "metrics", Protocol: netstate.TCP, Number: 9090}
+	pod.Ports = []endpointslice.Port{{Name: "web", Protocol: netstate.TCP, Number: 8081}}
+	slice := func(ports ...endpointslice.Port) []endpointslice.Endpoint {
+		return []endpointslice.Endpoint{endpointOf(&pod, ports...)}
+	}
+	metrics := endpointslice.Port{Name: "metrics", Protocol: netstate.TCP, Number: 9090}
 	for name, tc := range map[string]struct {
 		port      v1alpha1.Port
 		more      []v1alpha1.Port
-		endpoints []Endpoint
+		endpoints []endpointslice.Endpoint
 		want      uint16
 		refused   string
 	}{
@@ -115,8 +118,8 @@ func TestTargetPort(t *testing.T) {
 		"another number":                    {port: v1alpha1.Port{Port: 80, TargetPort: intstr.FromInt32(8080)}, want: 8080},
 		"a container port name":             {port: v1alpha1.Port{Port: 80, TargetPort: intstr.FromString("web")}, want: 8081},
 		"an unknown name":                   {port: v1alpha1.Port{Port: 80, TargetPort: intstr.FromString("www")}, refused: `no TCP port named "www"`},
-		"the Service's only port":           {port: v1alpha1.Port{Port: 80}, endpoints: slice(EndpointPort{Protocol: netstate.TCP, Number: 8080}), want: 8080},
-		"the Service's port by name":        {port: v1alpha1.Port{Port: 80, Name: "http"}, endpoints: slice(metrics, EndpointPort{Name: "http", Protocol: netstate.TCP, Number: 8080}), want: 8080},
+		"the Service's only port":           {port: v1alpha1.Port{Port: 80}, endpoints: slice(endpointslice.Port{Protocol: netstate.TCP, Number: 8080}), want: 8080},
+		"the Service's port by name":        {port: v1alpha1.Port{Port: 80, Name: "http"}, endpoints: slice(metrics, endpointslice.Port{Name: "http", Protocol: netstate.TCP, Number: 8080}), want: 8080},
 		"the Service's port by number":      {port: v1alpha1.Port{Port: 80}, endpoints: slice(metrics, http), want: 80},
 		"a Service port name as targetPort": {port: v1alpha1.Port{Port: 80, TargetPort: intstr.FromString("metrics")}, endpoints: slice(metrics, http), want: 9090},
 		"no matching Service port":          {port: v1alpha1.Port{Port: 81}, endpoints: slice(metrics, http), refused: "set its targetPort"},
@@ -128,7 +131,7 @@ func TestTargetPort(t *testing.T) {
 			spec.Ports = append([]v1alpha1.Port{tc.port}, tc.more...)
 			if tc.endpoints != nil {
 				spec.PodSelector, spec.ServiceName = nil, "web"
-				s.Endpoints = map[types.NamespacedName][]Endpoint{webService: tc.endpoints}
+				s.Endpoints = map[types.NamespacedName][]endpointslice.Endpoint{webService: tc.endpoints}
 			}
 			desired := mustPlan(t, s)
 			service := serviceKey("192.168.11.200", uint16(tc.port.Port), netstate.TCP)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/plan/forwarding"
 	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
@@ -17,7 +18,7 @@ import (
 //
 // A pod on the directors' network prefers direct routing, because its replies can bypass the
 // node, which then cannot reverse the DNAT.
-func (s *Snapshot) methodForPod(vs *parsed.VirtualServer, pod *Pod, addr netip.Addr, ports [][]EndpointPort) forwarding.Method {
+func (s *Snapshot) methodForPod(vs *parsed.VirtualServer, pod *Pod, addr netip.Addr, ports [][]endpointslice.Port) forwarding.Method {
 	switch {
 	case vs.Method == v1alpha1.ForwardingMethodNode:
 		return forwarding.Node
@@ -41,7 +42,7 @@ func adjacencyHint(vs *parsed.VirtualServer) string {
 // needsDNAT reports whether a Service's pod on the directors' network must be reached through
 // its node. Direct routing changes neither address nor port, so it misses another targetPort, and
 // a program in the host network that is bound to the node's address.
-func (s *Snapshot) needsDNAT(vs *parsed.VirtualServer, pod *Pod, ports [][]EndpointPort) bool {
+func (s *Snapshot) needsDNAT(vs *parsed.VirtualServer, pod *Pod, ports [][]endpointslice.Port) bool {
 	enabled := s.LocalNode.ServiceDNAT
 	if s.Nodes != nil {
 		enabled = s.Nodes[pod.Node].ServiceDNAT
@@ -49,11 +50,11 @@ func (s *Snapshot) needsDNAT(vs *parsed.VirtualServer, pod *Pod, ports [][]Endpo
 	if !enabled || !vs.ForService() || !s.guarded() {
 		return false
 	}
-	return pod.HostNetwork || slices.ContainsFunc(ports, func(slice []EndpointPort) bool { return mapsPorts(vs, slice) })
+	return pod.HostNetwork || slices.ContainsFunc(ports, func(slice []endpointslice.Port) bool { return mapsPorts(vs, slice) })
 }
 
 // mapsPorts reports whether an EndpointSlice gives one of the ports a different target port.
-func mapsPorts(vs *parsed.VirtualServer, slice []EndpointPort) bool {
+func mapsPorts(vs *parsed.VirtualServer, slice []endpointslice.Port) bool {
 	targets := make(map[string]uint16, len(slice))
 	for _, e := range slice {
 		targets[e.Name] = e.Number

@@ -2,10 +2,14 @@ package plan
 
 import (
 	"testing"
+	"time"
 
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 )
 
 func TestTerminatingPodStaysInServiceWhileItIsTheLast(t *testing.T) {
@@ -27,10 +31,67 @@ func TestTerminatingPodStaysInServiceWhileItIsTheLast(t *testing.T) {
 		ending.Ready, ending.Serving, ending.Terminating = false, true, true
 		s := routedSnapshot(old, young)
 		s.VirtualServers[0].Spec.PodSelector, s.VirtualServers[0].Spec.ServiceName = nil, web.Name
-		s.Endpoints = map[types.NamespacedName][]Endpoint{web: {ending, endpointOf(&young, http)}}
+		s.Endpoints = map[types.NamespacedName][]endpointslice.Endpoint{web: {ending, endpointOf(&young, http)}}
 		tc.change(&s)
 		if got := weightsByAddress(mustPlan(t, s).State)["240.168.11.31:80"]; got != tc.weight {
 			t.Errorf("%s: the old pod's node has the weight %d, want %d", name, got, tc.weight)
+		}
+	}
+}
+
+func TestNodeDrainsOnlyWhileItsPodRuns(t *testing.T) {
+	for name, tc := range map[string]struct{ runs, hostNetwork, drains bool }{
+		"the pod has left the Service": {runs: true, drains: true},
+		"the pod is deleted":           {},
+		"the kernel has its sockets":   {hostNetwork: true, drains: true},
+	} {
+		old, young := on("node-1", makePod("old", "10.244.1.5")), on("node-2", makePod("new", "10.244.2.5"))
+		before, after := mustPlan(t, routedSnapshot(old, young)), mustPlan(t, routedSnapshot(young))
+		for key, server := range before.Servers {
+			server.HostNetwork = tc.hostNetwork
+			before.Servers[key] = server
+		}
+		runs := true
+		known := Health{
+			Status:  func(health.Probe) health.Status { return health.Up },
+			PodRuns: func(pod PodAddress) bool { return runs || pod != PodAddress{old.Name, old.Addresses[0]} },
+		}
+		state, memory, _ := Evaluate(before, netstate.Observation{State: netstate.New()}, known, Memory{}, time.Now())
+		// The cache may lose the pod later than its endpoint.
+		state, memory, _ = Evaluate(after, netstate.Observation{State: state}, known, memory, time.Now())
+		runs = tc.runs
+		state, _, _ = Evaluate(after, netstate.Observation{State: state}, known, memory, time.Now())
+		if _, drains := weightsByAddress(state)["240.168.11.31:80"]; drains != tc.drains {
+			t.Errorf("%s: the node drains: %t, want %t", name, drains, tc.drains)
+		}
+	}
+}
+
+func TestUDPFlowsOfTerminatingPod(t *testing.T) {
+	for name, tc := range map[string]struct {
+		setting     v1alpha1.UDPFlows
+		ready, kept bool
+	}{
+		"the default":    {"", true, false},
+		"Keep":           {v1alpha1.UDPFlowsKeep, true, true},
+		"an unready pod": {v1alpha1.UDPFlowsKeep, false, false},
+	} {
+		old, young := on("node-1", makePod("old", "10.244.1.5"), terminating), on("node-2", makePod("new", "10.244.2.5"))
+		old.Ready = tc.ready
+		s := routedSnapshot(old, young)
+		spec := &s.VirtualServers[0].Spec
+		spec.Ports[0].Protocol = v1alpha1.ProtocolUDP
+		spec.HealthChecks = nil
+		spec.Drain = &v1alpha1.Drain{UDPFlows: tc.setting}
+		if weight, kept := weightsByAddress(mustPlan(t, s).State)["240.168.11.31:80"]; kept != tc.kept || weight != 0 {
+			t.Errorf("%s: directors keep the node: %t, with the weight %d; want %t and 0", name, kept, weight, tc.kept)
+		}
+		var finishing []netstate.Backend
+		for _, backends := range ForNode(s, AgentView{}).Services {
+			finishing = backends.Finishing
+		}
+		if kept := len(finishing) == 1; kept != tc.kept {
+			t.Errorf("%s: the agent lets %v finish, want the old pod: %t", name, finishing, tc.kept)
 		}
 	}
 }

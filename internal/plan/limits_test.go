@@ -9,6 +9,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/plan/adminstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
@@ -75,12 +76,12 @@ func TestPodsBeyondTheLimitAreExcluded(t *testing.T) {
 func TestPlanDoesNotGrowWithEndpointsBeyondTheLimit(t *testing.T) {
 	vs := sized(16, 1024, 0, 0, nil)
 	vs.Spec.ServiceName = "web"
-	var endpoints []Endpoint
+	var endpoints []endpointslice.Endpoint
 	for addr := netip.MustParseAddr("fd00:11::1:0"); len(endpoints) < 200; addr = addr.Next() {
-		endpoints = append(endpoints, Endpoint{Addr: addr, Ready: true})
+		endpoints = append(endpoints, endpointslice.Endpoint{Addr: addr, Ready: true})
 	}
 	s := testSnapshot("fd00:11::200", vs.Object())
-	s.Endpoints = map[types.NamespacedName][]Endpoint{{Namespace: "shop", Name: "web"}: endpoints}
+	s.Endpoints = map[types.NamespacedName][]endpointslice.Endpoint{{Namespace: "shop", Name: "web"}: endpoints}
 	if desired, _ := For(s); len(desired.Servers) != 17*1024 {
 		t.Errorf("the plan has %d real servers for each port, want 17", len(desired.Servers)/1024)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 )
 
 // Snapshot is the complete input for the plan of one VIP.
@@ -87,7 +88,7 @@ type Workloads struct {
 	// Pods must include those that are selected or referenced by an endpoint. Others are ignored.
 	Pods []Pod
 	// Endpoints is keyed by Service.
-	Endpoints   map[types.NamespacedName][]Endpoint
+	Endpoints   map[types.NamespacedName][]endpointslice.Endpoint
 	NodeObjects NodeObjects
 	// Prepared holds the agents' reports about Pods.
 	Prepared map[types.UID]Preparation
@@ -190,7 +191,8 @@ type Policy struct {
 // Server describes a real server of one service for the status.
 type Server struct {
 	// Pod is the pod's name, or empty for a host.
-	Pod string
+	Pod         string
+	HostNetwork bool
 	// Weight is the configured weight, regardless of State.
 	Weight uint32
 	// State is the requested state, and Why its origin, such as "drained by an annotation on node

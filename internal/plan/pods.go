@@ -11,6 +11,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/adminstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
@@ -58,7 +59,7 @@ func (r *resolver) addSelected(vs *parsed.VirtualServer, add func(*candidate)) {
 
 // podCandidate returns the candidate for one address of a pod. ports are those of its
 // EndpointSlices, if any.
-func (r *resolver) podCandidate(addr netip.Addr, pod *Pod, vs *parsed.VirtualServer, ports [][]EndpointPort) *candidate {
+func (r *resolver) podCandidate(addr netip.Addr, pod *Pod, vs *parsed.VirtualServer, ports [][]endpointslice.Port) *candidate {
 	next := &candidate{
 		addr:   addr,
 		source: fromPod,

@@ -202,6 +202,7 @@ func TestForPods(t *testing.T) {
 				t.Errorf("message = %q, want it to contain %q", message, tc.wantMessage)
 			}
 			got.Message = ""
+			tc.want.HostNetwork = s.Pods[0].HostNetwork
 			if diff := cmp.Diff(tc.want, got); diff != "" {
 				t.Errorf("web-1 (-want +got):\n%s", diff)
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
@@ -29,10 +30,10 @@ func (c *candidate) targetPort(p parsed.Port, only bool) (uint16, *admission.Den
 	}
 	ports := c.portsNamedLike(p)
 	if len(ports) == 0 {
-		ports = c.portsOf(p, func(e EndpointPort) bool { return e.Number == p.Number || e.Number == 0 })
+		ports = c.portsOf(p, func(e endpointslice.Port) bool { return e.Number == p.Number || e.Number == 0 })
 	}
 	if len(ports) == 0 && only {
-		ports = c.portsOf(p, func(EndpointPort) bool { return true })
+		ports = c.portsOf(p, func(endpointslice.Port) bool { return true })
 	}
 	switch numbers := numbersOf(ports); len(numbers) {
 	case 1:
@@ -71,10 +72,10 @@ func (c *candidate) checkSamePort(p parsed.Port) *admission.Denial {
 	}
 	ports := c.portsNamedLike(p)
 	if len(ports) == 0 {
-		ports = c.portsOf(p, func(EndpointPort) bool { return true })
+		ports = c.portsOf(p, func(endpointslice.Port) bool { return true })
 	}
 	switch {
-	case slices.ContainsFunc(ports, func(e EndpointPort) bool { return e.Number == p.Number || e.Number == 0 }):
+	case slices.ContainsFunc(ports, func(e endpointslice.Port) bool { return e.Number == p.Number || e.Number == 0 }):
 		return nil
 	case len(ports) == 0:
 		return admission.Deny(v1alpha1.ReasonServicePortMismatch, "the Service has no %s port, but clients connect to %s", p.Protocol, p)
@@ -89,7 +90,7 @@ func (c *candidate) checkSamePort(p parsed.Port) *admission.Denial {
 
 // namedPort resolves a named targetPort among the Service's ports, then among the container ports.
 func (c *candidate) namedPort(p parsed.Port) (uint16, *admission.Denial) {
-	ports := c.portsOf(p, func(e EndpointPort) bool { return e.Name == p.TargetName })
+	ports := c.portsOf(p, func(e endpointslice.Port) bool { return e.Name == p.TargetName })
 	if c.pod != nil && len(ports) == 0 {
 		for _, e := range c.pod.Ports {
 			if e.Protocol == p.Protocol && e.Name == p.TargetName {
@@ -103,13 +104,13 @@ func (c *candidate) namedPort(p parsed.Port) (uint16, *admission.Denial) {
 	return 0, admission.Deny(v1alpha1.ReasonServicePortMismatch, "the pod has no %s port named %q, which is the targetPort of %s", p.Protocol, p.TargetName, p)
 }
 
-func (c *candidate) portsNamedLike(p parsed.Port) []EndpointPort {
-	return c.portsOf(p, func(e EndpointPort) bool { return p.Name != "" && e.Name == p.Name })
+func (c *candidate) portsNamedLike(p parsed.Port) []endpointslice.Port {
+	return c.portsOf(p, func(e endpointslice.Port) bool { return p.Name != "" && e.Name == p.Name })
 }
 
 // portsOf returns the matching EndpointSlice ports that p may target.
-func (c *candidate) portsOf(p parsed.Port, match func(EndpointPort) bool) []EndpointPort {
-	var found []EndpointPort
+func (c *candidate) portsOf(p parsed.Port, match func(endpointslice.Port) bool) []endpointslice.Port {
+	var found []endpointslice.Port
 	for _, slice := range c.ports {
 		for _, e := range slice {
 			if match(e) && p.MayUse(e.Protocol, e.Name) {
@@ -121,7 +122,7 @@ func (c *candidate) portsOf(p parsed.Port, match func(EndpointPort) bool) []Endp
 }
 
 // numbersOf returns the port numbers, sorted and without duplicates.
-func numbersOf(ports []EndpointPort) []uint16 {
+func numbersOf(ports []endpointslice.Port) []uint16 {
 	numbers := make([]uint16, 0, len(ports))
 	for _, e := range ports {
 		numbers = append(numbers, e.Number)
@@ -131,8 +132,8 @@ func numbersOf(ports []EndpointPort) []uint16 {
 }
 
 // describePorts formats ports for a message: "8080/TCP (http) or 8081/TCP".
-func describePorts(ports []EndpointPort) string {
-	slices.SortFunc(ports, func(a, b EndpointPort) int {
+func describePorts(ports []endpointslice.Port) string {
+	slices.SortFunc(ports, func(a, b endpointslice.Port) int {
 		return cmp.Or(cmp.Compare(a.Number, b.Number), cmp.Compare(a.Name, b.Name))
 	})
 	var texts []string

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
@@ -23,7 +24,7 @@ func Preparations(s Snapshot) map[types.UID][]netip.Addr {
 	vips := map[types.UID][]netip.Addr{}
 	for _, obj := range admission.OldestFirst(s.VirtualServers) {
 		accepted, _ := admitter.Admit(obj)
-		add := func(pod *Pod, ports [][]EndpointPort) {
+		add := func(pod *Pod, ports [][]endpointslice.Port) {
 			vips[pod.UID] = append(vips[pod.UID], s.neededVIPs(admitter, accepted, pod, ports)...)
 		}
 		selection, _ := parsed.SelectionOf(&obj.Spec) // An invalid podSelector selects nothing.
@@ -37,7 +38,7 @@ func Preparations(s Snapshot) map[types.UID][]netip.Addr {
 		}
 		for _, e := range s.Endpoints[types.NamespacedName{Namespace: obj.Namespace, Name: selection.Service}] {
 			if pod, isPod := pods.podOf(&e, obj.Namespace); isPod {
-				add(pod, [][]EndpointPort{e.Ports})
+				add(pod, [][]endpointslice.Port{e.Ports})
 			}
 		}
 	}
@@ -50,7 +51,9 @@ func Preparations(s Snapshot) map[types.UID][]netip.Addr {
 
 // neededVIPs returns the VIPs of the families in which directors reach the pod by direct routing.
 // vs is nil for a rejected VirtualServer.
-func (s *Snapshot) neededVIPs(admitter *admission.Admitter, vs *parsed.VirtualServer, pod *Pod, ports [][]EndpointPort) (vips []netip.Addr) {
+func (s *Snapshot) neededVIPs(
+	admitter *admission.Admitter, vs *parsed.VirtualServer, pod *Pod, ports [][]endpointslice.Port,
+) (vips []netip.Addr) {
 	if vs == nil || vs.Proxied() || admitter.DirectorOf(netip.Addr{}, pod.placement()) != "" {
 		return nil // The cluster proxy needs no VIP on the pod, and a director already has it.
 	}

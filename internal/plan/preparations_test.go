@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
@@ -72,7 +73,7 @@ func TestPreparations(t *testing.T) {
 			pod: makePod("p", "192.168.11.101"),
 			change: func(s *Snapshot) {
 				useServiceOnly(s)
-				s.Endpoints[webService] = []Endpoint{{Addr: s.Pods[0].Addresses[0], Pod: "p"}}
+				s.Endpoints[webService] = []endpointslice.Endpoint{{Addr: s.Pods[0].Addresses[0], Pod: "p"}}
 			},
 			want: []string{"192.168.11.200"},
 		},
@@ -80,7 +81,7 @@ func TestPreparations(t *testing.T) {
 			pod: makePod("p", "192.168.11.101"),
 			change: func(s *Snapshot) {
 				useServiceOnly(s)
-				s.Endpoints[webService] = []Endpoint{{Addr: netip.MustParseAddr("192.168.11.102"), Pod: "p"}}
+				s.Endpoints[webService] = []endpointslice.Endpoint{{Addr: netip.MustParseAddr("192.168.11.102"), Pod: "p"}}
 			},
 		},
 		"endpoint in another namespace": {
@@ -88,7 +89,7 @@ func TestPreparations(t *testing.T) {
 			change: func(s *Snapshot) {
 				useServiceOnly(s)
 				s.Pods[0].Name.Namespace = "blog"
-				s.Endpoints[webService] = []Endpoint{{Addr: s.Pods[0].Addresses[0], Pod: "p"}}
+				s.Endpoints[webService] = []endpointslice.Endpoint{{Addr: s.Pods[0].Addresses[0], Pod: "p"}}
 			},
 		},
 	} {
@@ -117,7 +118,7 @@ func TestPreparations(t *testing.T) {
 func useServiceOnly(s *Snapshot) {
 	spec := &s.VirtualServers[0].Spec
 	spec.PodSelector, spec.ServiceName = nil, "web"
-	s.Endpoints = map[types.NamespacedName][]Endpoint{}
+	s.Endpoints = map[types.NamespacedName][]endpointslice.Endpoint{}
 }
 
 func TestPreparationsSatisfyTheDirectorsPlan(t *testing.T) {
@@ -127,7 +128,7 @@ func TestPreparationsSatisfyTheDirectorsPlan(t *testing.T) {
 		spectest.NewServer("shop", "b", 1).WithAddresses("192.168.11.201", "192.168.11.202").WithPort(81, v1alpha1.ProtocolTCP).With(nameWeb).Object(),
 	)
 	s.Pods = []Pod{pod}
-	s.Endpoints = map[types.NamespacedName][]Endpoint{webService: {endpointOf(&pod, EndpointPort{Protocol: http.Protocol, Number: 81})}}
+	s.Endpoints = map[types.NamespacedName][]endpointslice.Endpoint{webService: {endpointOf(&pod, endpointslice.Port{Protocol: http.Protocol, Number: 81})}}
 	s.Prepared = map[types.UID]Preparation{}
 	for uid, vips := range Preparations(s) {
 		s.Prepared[uid] = Preparation{PodAddresses: pod.Addresses, VIPs: vips}

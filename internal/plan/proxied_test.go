@@ -11,6 +11,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
@@ -22,7 +23,7 @@ func useClusterProxy(s *v1alpha1.VirtualServerSpec) {
 func TestClusterProxyServiceIsLeftToKubeProxy(t *testing.T) {
 	snapshot := testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).With(useClusterProxy).Object())
 	snapshot.Marked = true
-	snapshot.Endpoints = map[types.NamespacedName][]Endpoint{{Namespace: "shop", Name: "web"}: {{Addr: snapshot.LocalNode.Source}}}
+	snapshot.Endpoints = map[types.NamespacedName][]endpointslice.Endpoint{{Namespace: "shop", Name: "web"}: {{Addr: snapshot.LocalNode.Source}}}
 	desired, rejections := For(snapshot)
 	if len(rejections) > 0 {
 		t.Fatalf("rejections = %v, want none", rejections)
@@ -64,7 +65,7 @@ service TCP 192.168.11.200:80 wrr
 func TestClusterProxyNeedsNothingFromAgents(t *testing.T) {
 	snapshot := testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).With(useClusterProxy).Object())
 	snapshot.Pods = []Pod{{Name: types.NamespacedName{Namespace: "shop", Name: "web-1"}, UID: "1", Addresses: []netip.Addr{netip.MustParseAddr("192.168.11.77")}, Ready: true}}
-	snapshot.Endpoints = map[types.NamespacedName][]Endpoint{{Namespace: "shop", Name: "web"}: {{Addr: snapshot.Pods[0].Addresses[0], Pod: "1", Ready: true, Serving: true}}}
+	snapshot.Endpoints = map[types.NamespacedName][]endpointslice.Endpoint{{Namespace: "shop", Name: "web"}: {{Addr: snapshot.Pods[0].Addresses[0], Pod: "1", Ready: true, Serving: true}}}
 	if vips := Preparations(snapshot)["1"]; len(vips) > 0 {
 		t.Errorf("the pod gets VIPs %v, want none", vips)
 	}
@@ -94,14 +95,14 @@ func TestClusterProxyWithoutEndpoints(t *testing.T) {
 	}
 	for name, tc := range map[string]struct {
 		bgp       *v1alpha1.BGP
-		endpoints []Endpoint
+		endpoints []endpointslice.Endpoint
 		want      bool
 	}{
 		"no endpoint":             {withdraw, nil, true},
-		"unready":                 {withdraw, []Endpoint{{Addr: pod}}, true},
-		"ready":                   {withdraw, []Endpoint{{Addr: pod}, {Addr: pod.Next(), Ready: true}}, false},
-		"terminating but serving": {withdraw, []Endpoint{{Addr: pod, Serving: true, Terminating: true}}, false},
-		"the other family":        {withdraw, []Endpoint{{Addr: netip.MustParseAddr("fd00::7"), Ready: true}}, true},
+		"unready":                 {withdraw, []endpointslice.Endpoint{{Addr: pod}}, true},
+		"ready":                   {withdraw, []endpointslice.Endpoint{{Addr: pod}, {Addr: pod.Next(), Ready: true}}, false},
+		"terminating but serving": {withdraw, []endpointslice.Endpoint{{Addr: pod, Serving: true, Terminating: true}}, false},
+		"the other family":        {withdraw, []endpointslice.Endpoint{{Addr: netip.MustParseAddr("fd00::7"), Ready: true}}, true},
 		"no BGP":                  {nil, nil, false},
 		"no withdrawal":           {&v1alpha1.BGP{}, nil, false},
 		"the range inherits":      {withRange(v1alpha1.BGPRange{}), nil, true},
@@ -110,7 +111,7 @@ func TestClusterProxyWithoutEndpoints(t *testing.T) {
 	} {
 		snapshot := testSnapshot(vip, spectest.NewServer("shop", "web", 0).With(useClusterProxy).Object())
 		snapshot.Pool.Spec.BGP = tc.bgp
-		snapshot.Endpoints = map[types.NamespacedName][]Endpoint{{Namespace: "shop", Name: "web"}: tc.endpoints}
+		snapshot.Endpoints = map[types.NamespacedName][]endpointslice.Endpoint{{Namespace: "shop", Name: "web"}: tc.endpoints}
 		desired, _ := For(snapshot)
 		if got := desired.Policy(serviceKey(vip, 80, netstate.TCP)); !got.Proxied || got.NoEndpoints != tc.want {
 			t.Errorf("%s: policy = %+v, want NoEndpoints = %t", name, got, tc.want)

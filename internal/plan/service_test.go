@@ -11,6 +11,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
@@ -24,9 +25,9 @@ func loadBalancerSnapshot(target uint16, pods ...Pod) Snapshot {
 	s.AddressClaims = map[netip.Addr]*v1alpha1.AddressClaimSpec{s.Key.Addr: {
 		DirectorPoolName: "default", Holders: []v1alpha1.AddressHolder{{Namespace: webService.Namespace, Service: webService.Name}},
 	}}
-	s.Endpoints = map[types.NamespacedName][]Endpoint{}
+	s.Endpoints = map[types.NamespacedName][]endpointslice.Endpoint{}
 	for _, pod := range pods {
-		e := endpointOf(&pod, EndpointPort{Name: "http", Protocol: netstate.TCP, Number: target})
+		e := endpointOf(&pod, endpointslice.Port{Name: "http", Protocol: netstate.TCP, Number: target})
 		e.Ready, e.Serving, e.Terminating = pod.Ready && !pod.Terminating, pod.Ready, pod.Terminating
 		s.Endpoints[webService] = append(s.Endpoints[webService], e)
 	}

@@ -7,7 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
@@ -25,7 +25,7 @@ type Pod struct {
 	// Ready is the pod's Ready condition. Finished means phase Succeeded or Failed.
 	Ready, Terminating, Finished bool
 	// Ports are the named container ports.
-	Ports []EndpointPort
+	Ports []endpointslice.Port
 }
 
 // The reasons that a real server has at the start and the end of a pod's life.
@@ -60,27 +60,6 @@ type Node struct {
 	DeliveryProbe bool
 	// Egress is keyed by VirtualServer.
 	Egress map[types.NamespacedName]v1alpha1.NodeEgress
-}
-
-// Endpoint is one address of an EndpointSlice.
-type Endpoint struct {
-	Addr netip.Addr
-	// Ports are the ports of the slice.
-	Ports []EndpointPort
-	// Ready, Serving and Terminating are the conditions, with the defaults of discovery.k8s.io/v1.
-	Ready, Serving, Terminating bool
-	// Pod is the UID of the referenced pod, if any. The endpoint is excluded unless Workloads.Pods
-	// has that pod in the Service's namespace with this address.
-	Pod types.UID
-}
-
-// EndpointPort is a port of an EndpointSlice.
-type EndpointPort struct {
-	// Name is empty if the Service has only one port.
-	Name     string
-	Protocol netstate.Protocol
-	// Number is 0 if the slice specifies none, which means all ports.
-	Number uint16
 }
 
 // Preparation is an agent's report that the network namespace with PodAddresses has the VIPs.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
@@ -26,16 +27,16 @@ func makePod(name string, addresses ...string) Pod {
 }
 
 // endpointOf returns a ready endpoint that refers to the pod.
-func endpointOf(pod *Pod, ports ...EndpointPort) Endpoint {
-	return Endpoint{Addr: pod.Addresses[0], Pod: pod.UID, Ports: ports, Ready: true, Serving: true}
+func endpointOf(pod *Pod, ports ...endpointslice.Port) endpointslice.Endpoint {
+	return endpointslice.Endpoint{Addr: pod.Addresses[0], Pod: pod.UID, Ports: ports, Ready: true, Serving: true}
 }
 
 // endpointAt returns a ready endpoint without a pod.
-func endpointAt(address string, ports ...EndpointPort) Endpoint {
-	return Endpoint{Addr: netip.MustParseAddr(address), Ports: ports, Ready: true, Serving: true}
+func endpointAt(address string, ports ...endpointslice.Port) endpointslice.Endpoint {
+	return endpointslice.Endpoint{Addr: netip.MustParseAddr(address), Ports: ports, Ready: true, Serving: true}
 }
 
-var http = EndpointPort{Name: "http", Protocol: netstate.TCP, Number: 80}
+var http = endpointslice.Port{Name: "http", Protocol: netstate.TCP, Number: 80}
 
 var webService = types.NamespacedName{Namespace: "shop", Name: "web"}
 
@@ -64,10 +65,10 @@ func selectWeb(s *v1alpha1.VirtualServerSpec) {
 }
 
 // serviceSnapshot has a VirtualServer for Service web, its endpoints, and the prepared pods.
-func serviceSnapshot(pods []Pod, endpoints ...Endpoint) Snapshot {
+func serviceSnapshot(pods []Pod, endpoints ...endpointslice.Endpoint) Snapshot {
 	s := testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).With(nameWeb).Object())
 	s.Pods = pods
-	s.Endpoints = map[types.NamespacedName][]Endpoint{webService: endpoints}
+	s.Endpoints = map[types.NamespacedName][]endpointslice.Endpoint{webService: endpoints}
 	prepareAll(&s)
 	return s
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
@@ -47,7 +48,7 @@ func drawWorkload(t *rapid.T, s *Snapshot) {
 		}
 	}
 	s.NodeObjects.States = map[string]string{"node-2": rapid.SampledFrom([]string{"Enabled", "Drained", "Disabled", "gone"}).Draw(t, "state of node-2")}
-	s.Endpoints = map[types.NamespacedName][]Endpoint{}
+	s.Endpoints = map[types.NamespacedName][]endpointslice.Endpoint{}
 	for _, namespace := range []string{"shop", "blog"} {
 		name := types.NamespacedName{Namespace: namespace, Name: "web"}
 		for range rapid.IntRange(0, 5).Draw(t, "endpoints") {
@@ -97,8 +98,8 @@ func drawPod(t *rapid.T, name string) Pod {
 	return pod
 }
 
-func drawEndpoint(t *rapid.T, pods []Pod) Endpoint {
-	var e Endpoint
+func drawEndpoint(t *rapid.T, pods []Pod) endpointslice.Endpoint {
+	var e endpointslice.Endpoint
 	if len(pods) > 0 && rapid.Bool().Draw(t, "is a pod") {
 		pod := rapid.SampledFrom(pods).Draw(t, "pod")
 		e.Pod = pod.UID
@@ -114,7 +115,7 @@ func drawEndpoint(t *rapid.T, pods []Pod) Endpoint {
 	e.Ready = rapid.Bool().Draw(t, "ready")
 	e.Terminating = rapid.IntRange(0, 5).Draw(t, "terminating") == 0
 	for range rapid.IntRange(0, 2).Draw(t, "ports") {
-		e.Ports = append(e.Ports, EndpointPort{
+		e.Ports = append(e.Ports, endpointslice.Port{
 			Name: rapid.SampledFrom([]string{"", "http", "b"}).Draw(t, "name"), Protocol: netstate.TCP,
 			Number: rapid.SampledFrom([]uint16{0, 80, 443, 8080, 9090}).Draw(t, "number"),
 		})
@@ -249,17 +250,17 @@ func TestListedRealServersTakePrecedence(t *testing.T) {
 }
 
 func TestInvalidPodOrEndpointDoesNotAffectOthers(t *testing.T) {
-	spoils := map[string]func(*Snapshot, *Pod, *Endpoint){
-		"weight":       func(_ *Snapshot, p *Pod, _ *Endpoint) { p.Annotations[v1alpha1.AnnotationWeight] = "1e3" },
-		"state":        func(_ *Snapshot, p *Pod, _ *Endpoint) { p.Annotations[v1alpha1.AnnotationState] = "Down" },
-		"unprepared":   func(s *Snapshot, p *Pod, _ *Endpoint) { delete(s.Prepared, p.UID) },
-		"terminating":  func(_ *Snapshot, p *Pod, _ *Endpoint) { p.Terminating = true },
-		"host network": func(_ *Snapshot, p *Pod, _ *Endpoint) { p.HostNetwork, p.Node = true, "lb-2" },
-		"not allowed": func(_ *Snapshot, p *Pod, e *Endpoint) {
+	spoils := map[string]func(*Snapshot, *Pod, *endpointslice.Endpoint){
+		"weight":       func(_ *Snapshot, p *Pod, _ *endpointslice.Endpoint) { p.Annotations[v1alpha1.AnnotationWeight] = "1e3" },
+		"state":        func(_ *Snapshot, p *Pod, _ *endpointslice.Endpoint) { p.Annotations[v1alpha1.AnnotationState] = "Down" },
+		"unprepared":   func(s *Snapshot, p *Pod, _ *endpointslice.Endpoint) { delete(s.Prepared, p.UID) },
+		"terminating":  func(_ *Snapshot, p *Pod, _ *endpointslice.Endpoint) { p.Terminating = true },
+		"host network": func(_ *Snapshot, p *Pod, _ *endpointslice.Endpoint) { p.HostNetwork, p.Node = true, "lb-2" },
+		"not allowed": func(_ *Snapshot, p *Pod, e *endpointslice.Endpoint) {
 			p.Finished = true
 			e.Addr, e.Pod = netip.MustParseAddr("10.0.0.99"), ""
 		},
-		"forged reference": func(_ *Snapshot, p *Pod, _ *Endpoint) { p.Addresses = nil },
+		"forged reference": func(_ *Snapshot, p *Pod, _ *endpointslice.Endpoint) { p.Addresses = nil },
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawSnapshot(t)
@@ -298,7 +299,7 @@ func TestInvalidPodOrEndpointDoesNotAffectOthers(t *testing.T) {
 type fuzzed struct {
 	VirtualServer v1alpha1.VirtualServer
 	Pods          []Pod
-	Endpoints     []Endpoint
+	Endpoints     []endpointslice.Endpoint
 	NodeStates    map[string]string
 	Prepared      map[types.UID]Preparation
 }
@@ -318,7 +319,7 @@ func FuzzForWorkload(f *testing.F) {
 	for _, seed := range []fuzzed{
 		{},
 		{
-			VirtualServer: vs, Pods: []Pod{pod}, Endpoints: []Endpoint{endpointOf(&pod, http), endpointAt("192.168.11.150")},
+			VirtualServer: vs, Pods: []Pod{pod}, Endpoints: []endpointslice.Endpoint{endpointOf(&pod, http), endpointAt("192.168.11.150")},
 			NodeStates: map[string]string{"node-1": "Drained"}, Prepared: podSnapshot(pod).Prepared,
 		},
 	} {
@@ -335,7 +336,7 @@ func FuzzForWorkload(f *testing.F) {
 		}
 		s := testSnapshot("192.168.11.200", drawn.VirtualServer)
 		s.Pods, s.NodeObjects.States, s.Prepared, s.LocalNode.Reach = uniquePods(drawn.Pods), drawn.NodeStates, drawn.Prepared, routed
-		s.Endpoints = map[types.NamespacedName][]Endpoint{
+		s.Endpoints = map[types.NamespacedName][]endpointslice.Endpoint{
 			{Namespace: drawn.VirtualServer.Namespace, Name: drawn.VirtualServer.Spec.ServiceName}: drawn.Endpoints,
 		}
 		for _, key := range append(Keys(&drawn.VirtualServer), s.Key) {
@@ -361,8 +362,8 @@ func BenchmarkForEndpoints(b *testing.B) {
 	for _, count := range []int{100, 1000, 4000} {
 		b.Run(fmt.Sprint(count), func(b *testing.B) {
 			var pods []Pod
-			var endpoints []Endpoint
-			ports := []EndpointPort{http}
+			var endpoints []endpointslice.Endpoint
+			ports := []endpointslice.Port{http}
 			for i := range count {
 				pods = append(pods, makePod(fmt.Sprintf("web-%d", i), fmt.Sprintf("10.0.%d.%d", i/250, 1+i%250)))
 				endpoints = append(endpoints, endpointOf(&pods[i], ports...))

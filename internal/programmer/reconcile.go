@@ -83,6 +83,7 @@ type reconciler struct {
 	feedbackOf  func(health.Probe) health.Feedback
 	unconfirmed func(health.Probe) bool
 	ejected     func(netstate.Key) ejection.Set
+	podRuns     func(plan.PodAddress) bool
 	repaired    func(what string)
 	metrics     *Metrics
 	log         *slog.Logger
@@ -164,7 +165,7 @@ func (r *reconciler) target(j *job, have netstate.Observation) (netstate.State, 
 		return withoutAnswers(have.State), plan.Memory{}, 0
 	}
 	desired := j.entry.desired
-	known := plan.Health{Status: r.statusOf, Unconfirmed: r.unconfirmed}
+	known := plan.Health{Status: r.statusOf, Unconfirmed: r.unconfirmed, PodRuns: r.podRuns}
 	if source := r.peerHealth.Load(); source != nil && *source != nil && hasShared(desired) {
 		desired = (*source)(desired).override(desired, &known)
 	}

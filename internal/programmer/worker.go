@@ -336,6 +336,9 @@ func (w *Worker) SetReportedWeights(answerOf func(health.Probe) health.Feedback)
 // SetUrgent makes audits wait for a gate. Call it before Run.
 func (w *Worker) SetUrgent(gate *wakeup.Gate) { w.urgent = gate }
 
+// SetPodRuns sets plan.Health.PodRuns. Call it before the first plan.
+func (w *Worker) SetPodRuns(runs func(plan.PodAddress) bool) { w.reconciler.podRuns = runs }
+
 // SetEjected sets the source of ejected servers. Call it before the first plan, and call Enqueue
 // when its result changes.
 func (w *Worker) SetEjected(source func(netstate.Key) ejection.Set) { w.reconciler.ejected = source }

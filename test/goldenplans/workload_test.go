@@ -15,19 +15,20 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 )
 
 // workload holds the pods, endpoints and node states of a scenario.
 type workload struct {
 	pods       []plan.Pod
-	endpoints  map[types.NamespacedName][]plan.Endpoint
+	endpoints  map[types.NamespacedName][]endpointslice.Endpoint
 	nodeStates map[string]string
 	prepared   map[types.UID]plan.Preparation
 }
 
 func newWorkload() workload {
 	return workload{
-		endpoints:  map[types.NamespacedName][]plan.Endpoint{},
+		endpoints:  map[types.NamespacedName][]endpointslice.Endpoint{},
 		nodeStates: map[string]string{},
 		prepared:   map[types.UID]plan.Preparation{},
 	}
@@ -89,16 +90,16 @@ func podOf(pod *corev1.Pod) plan.Pod {
 	return p
 }
 
-func endpointsOf(slice *discoveryv1.EndpointSlice) []plan.Endpoint {
+func endpointsOf(slice *discoveryv1.EndpointSlice) []endpointslice.Endpoint {
 	isTrue := func(condition *bool, otherwise bool) bool {
 		if condition == nil {
 			return otherwise
 		}
 		return *condition
 	}
-	var ports []plan.EndpointPort
+	var ports []endpointslice.Port
 	for _, p := range slice.Ports {
-		of := plan.EndpointPort{Protocol: netstate.TCP}
+		of := endpointslice.Port{Protocol: netstate.TCP}
 		if p.Protocol != nil {
 			of.Protocol = map[corev1.Protocol]netstate.Protocol{
 				corev1.ProtocolTCP: netstate.TCP, corev1.ProtocolUDP: netstate.UDP, corev1.ProtocolSCTP: netstate.SCTP,
@@ -112,10 +113,10 @@ func endpointsOf(slice *discoveryv1.EndpointSlice) []plan.Endpoint {
 		}
 		ports = append(ports, of)
 	}
-	var all []plan.Endpoint
+	var all []endpointslice.Endpoint
 	for _, e := range slice.Endpoints {
 		ready := isTrue(e.Conditions.Ready, true)
-		of := plan.Endpoint{
+		of := endpointslice.Endpoint{
 			Addr: netip.MustParseAddr(e.Addresses[0]), Ports: ports,
 			Ready: ready, Serving: isTrue(e.Conditions.Serving, ready), Terminating: isTrue(e.Conditions.Terminating, false),
 		}

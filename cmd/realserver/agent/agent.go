@@ -103,7 +103,7 @@ func run(ctx context.Context, o options, stderr io.Writer) error {
 	addresses := &nodeaddresses.Watcher{Changed: changed.Notify, Log: log}
 	checks := newChecks(api, changed)
 	defer checks.Close()
-	hop := &lasthop.LastHop{Timeout: netns.DefaultTimeout}
+	hop := &lasthop.LastHop{Timeout: netns.DefaultTimeout, Changed: changed}
 	repairs := ctrlmanager.NewRepairs(log)
 	node := &repairer{hop: hop, tunnels: tunnels, replies: replies, retry: changed.Notify, report: repairs.Report}
 	c := &cluster{api: api, repairs: repairs, options: o, log: log, pods: agent, addresses: addresses.Addresses, changed: changed}
@@ -120,6 +120,7 @@ func (c *cluster) addForwarder(node *repairer, checks *health.Scheduler) {
 	counters.register(metrics.Registry)
 	c.forwarder = controller.Forwarder{
 		Tunnels: repairedTunnels{node}, Replies: repairedReplies{node}, Connections: counters, Health: checks,
+		Diverted:      node.hop.Flows().Diverted,
 		TracksReplies: func(pod netip.Addr) bool { return route.TracksReplies(c.options.sysctls, pod) },
 	}
 }
@@ -172,6 +173,9 @@ func (c *cluster) runAll(ctx context.Context, node *repairer, loops ...func(cont
 		c.ejector.applied.Store(&applied)
 	}
 	group.Go(func() error { meter.Run(ctx, slog.New(logging.WithoutRepeats(c.log.Handler()))); return nil })
+	loops = append(loops, func(ctx context.Context) {
+		node.hop.FollowReturned(ctx, slog.New(logging.WithoutRepeats(c.log.Handler())))
+	})
 	for _, loop := range loops {
 		group.Go(func() error { loop(ctx); return nil })
 	}

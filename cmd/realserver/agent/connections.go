@@ -37,6 +37,10 @@ func (c connections) register(registry prometheus.Registerer) {
 			forwarded, _, err := c.Traffic(context.Background())
 			return orNaN(float64(forwarded), err)
 		}),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "lvs_realserver_conntrack_cleanup_seconds_total",
+			Help: "Time spent reading the node's conntrack table and deleting its stale entries.",
+		}, func() float64 { return c.Flows().Elapsed().Seconds() }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "lvs_realserver_tracked_connections",
 			Help: "Entries in the node's conntrack table.",

@@ -1,6 +1,9 @@
 package guard
 
 import (
+	"net/netip"
+
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
@@ -33,7 +36,11 @@ func addLocalClientTracking(t *nft.Table) {
 		// Connections that predate the rules, or whose replies take another path, are untracked so
 		// that no firewall drops them as INVALID.
 		in.Add(f.Rule("invalid from a VIP", f.FromVIP(), nft.NoTrack()))
-		out.Add(f.Rule("invalid to a VIP", f.ToVIP(), nft.NoTrack()))
+		in.Add(postponeReset(f),
+			f.Rule("invalid from a local client", nft.IsFromLocalClient(), nft.NoTrack()),
+			f.Rule("error for an untracked connection", f.IsICMP(), f.ToVIP(), nft.IIFName.IsNot(netstate.OwnPodsEnd),
+				nft.Not(nft.IsFromDirector()), nft.NoTrack()))
+		out.Add(postponeReset(f), f.Rule("invalid to a VIP", f.ToVIP(), nft.NoTrack()))
 		pinned.Add(acceptProxied(f),
 			acceptInternal(f, "by lo", leavesByLoopback()),
 			f.Rule("stays for the VIP", f.ToVIP(), f.IdentityDNAT()))
@@ -43,6 +50,8 @@ func addLocalClientTracking(t *nft.Table) {
 	// and during source selection the destination is changed to an address that is not local.
 	flipDest := flipDestination(nft.IPv6, interfaceIDByte, 0x80)
 	sources.Rules = []nft.Rule{
+		markForTailscale("100.64.0.0/10"),
+		markForTailscale("fd7a:115c:a1e0::/48"),
 		nft.IPv6.Rule("hide the VIP from source selection",
 			nft.CTState.Is(nft.StateNew), nft.IPv6.ToVIP(), flipDest, nft.SetTag(nft.TagLocalClient)),
 		nft.IPv6.Rule("masquerade connections from a VIP", nft.IPv6.FromVIP(), nft.Masquerade()),
@@ -52,4 +61,29 @@ func addLocalClientTracking(t *nft.Table) {
 		nft.NewRule("restore the VIP after source selection", nft.IsFromLocalClient(), nft.CTState.Is(nft.StateNew), flipDest, nft.ClearTag()))
 	t.Chains = append(t.Chains, in, out, pinned, sources, restore)
 	t.Omit(inetTable(), formerTurnChain, turnEndChain)
+}
+
+// trackErrors returns the rules for ICMP errors to a VIP that need the translations of their connection: those of local
+// clients, and those for the cluster's proxy. lostInChain untracks the ones without a connection.
+func trackErrors(f nft.Family, s Settings) (rules []nft.Rule) {
+	for _, kind := range icmpErrors(f) {
+		isError := nft.All(f.IsICMP(), nft.ICMPType.Is(kind))
+		rules = append(rules, f.Rule("errors of local clients",
+			isError, nft.Not(s.uplinks().match()), nft.SetTag(nft.TagLocalClient), nft.Accept()))
+		if s.Features.Has(Proxied) {
+			rules = append(rules, f.Rule("errors for the cluster's proxy", isError, nft.Not(nft.IsFromDirector()), nft.Accept()))
+		}
+	}
+	return rules
+}
+
+// markForTailscale sets the mark that Tailscale's subnet router sets in the forward hook, which IPVS bypasses. Tailscale
+// masquerades marked packets, unless it is configured to keep their source. Masquerading all tunnels here would hide the
+// clients of routed VPNs from their servers.
+func markForTailscale(clients string) nft.Rule {
+	const mask, subnetRoute = 0xff0000, 0x40000
+	network := netip.MustParsePrefix(clients)
+	f := nft.FamilyOf(network.Addr())
+	return f.Rule("forwarded for Tailscale", nft.InNetwork(f.Saddr(), network), f.ToVIP(),
+		nft.Mark.And(mask).Is(0), nft.Mark.SetTo(nft.Mark.Or(subnetRoute)))
 }

@@ -41,7 +41,7 @@ func addMissingServiceDrop(t *nft.Table, s Settings) {
 		if s.Missing.HasAny(nft.ModuleSocket) {
 			continue
 		}
-		connection := nft.Key(f.Saddr(), nft.SPort, f.Daddr(), nft.DPort)
+		connection := connectionKey(f)
 		waits.Add(
 			f.Rule("unknown for long enough", connection.In(seen.Name), nft.SameKey().NotIn(young.Name), nft.Accept()),
 			f.Rule("newly unknown", connection.AddTo(seen.Name, unknownTimeout), nft.SameKey().AddTo(young.Name, resetAfter), nft.Drop()),
@@ -63,6 +63,17 @@ func addMissingServiceDrop(t *nft.Table, s Settings) {
 		)
 	}
 	t.Chains = append(t.Chains, waits, drops)
+}
+
+// postponeReset is for an invalid segment. Conntrack does not translate it, so it reaches IPVS although its connection
+// works without IPVS.
+func postponeReset(f nft.Family) nft.Rule {
+	young := connectionSet(f, "young")
+	return f.Rule("no reset for an invalid segment", nft.IsTCP(), f.ToVIP(), connectionKey(f).UpdateIn(young.Name, resetAfter))
+}
+
+func connectionKey(f nft.Family) nft.Value {
+	return nft.Key(f.Saddr(), nft.SPort, f.Daddr(), nft.DPort)
 }
 
 // connectionSet returns a set of connections that rules fill.

@@ -67,7 +67,8 @@ func preroutingRules(localClients bool) []nft.Rule {
 //   - Untrack and accept packets for the other services.
 //   - Tag the replies to connections from the VIP.
 //   - Drop the remaining TCP, UDP and SCTP packets.
-//   - Untrack everything else, notably ICMP errors, which IPVS forwards to real servers. A tracked
+//   - Accept the ICMP errors that may belong to a tracked connection.
+//   - Untrack everything else, notably other errors, which IPVS forwards to real servers. A tracked
 //     error about an untracked connection would be INVALID, and firewalls would drop it.
 func toVIPRules(f nft.Family, s Settings) []nft.Rule {
 	on, localClients := s.uplinks(), s.tracksLocalClients()
@@ -92,9 +93,11 @@ func toVIPRules(f nft.Family, s Settings) []nft.Rule {
 	}
 	rules = append(rules, f.Rule("services", isService(f), nft.Counter(), nft.NoTrack(), nft.Accept()))
 	rules = append(rules, tagEgressReplies(f, s)...)
-	return append(rules,
-		nft.NewRule("no service", protocolHasPorts(), nft.Drop()),
-		nft.NewRule("untracked", nft.NoTrack()))
+	rules = append(rules, nft.NewRule("no service", protocolHasPorts(), nft.Drop()))
+	if localClients {
+		rules = append(rules, trackErrors(f, s)...)
+	}
+	return append(rules, nft.NewRule("untracked", nft.NoTrack()))
 }
 
 func enforceSourceRanges(f nft.Family) nft.Rule { return f.Rule("source ranges", checkSourceRanges(f)) }

@@ -1,6 +1,7 @@
 package lasthop
 
 import (
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
@@ -10,11 +11,11 @@ import (
 
 // markCiliumPods returns the prerouting rule that remembers that a pod connected to a VIP.
 func markCiliumPods(f nft.Family) nft.Rule {
-	return f.Rule("from a pod of Cilium", nft.CiliumOriginIs(nft.CiliumPod), hasLocalPod(f), setConnectionMark(masqueradeMark))
+	return f.Rule("from a pod of Cilium", nft.CiliumOriginIs(nft.CiliumPod), hasLocalPod(f), setConnectionMark(netstate.MasqueradeMark))
 }
 
 // masqueradeCiliumPods returns the postrouting rule for those connections.
 func masqueradeCiliumPods() nft.Rule {
-	wasForVIP := nft.CTMark.HasAny(masqueradeMark)
+	wasForVIP := nft.CTMark.HasAny(netstate.MasqueradeMark)
 	return nft.NewRule("between pods of Cilium", nft.CiliumOriginIs(nft.CiliumPod), nft.LeavesByCilium(), wasForVIP, nft.Masquerade())
 }

@@ -90,10 +90,10 @@ func TestDeletingFlowsStreamsConntrackTable(t *testing.T) {
 		if err := hop.Set(t.Context(), with(other)); err != nil {
 			t.Error(err)
 		}
-		if !hop.Cleaning() {
+		if !hop.Flows().Running() {
 			t.Error("Set waited for the cleanup")
 		}
-		for hop.Cleaning() {
+		for hop.Flows().Running() {
 			time.Sleep(time.Millisecond)
 		}
 	})

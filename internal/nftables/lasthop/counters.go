@@ -10,6 +10,7 @@ import (
 	"github.com/google/nftables"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/conntrack"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
@@ -134,12 +135,15 @@ func readVolumes(conn *nftables.Conn, f nft.Family, set string) (map[netstate.De
 // Connections counts the translated flows in conntrack by destination. ports is that of Set.
 func (c Counters) Connections(ports netstate.ServicePorts) (map[netstate.DestinationKey]netstate.Connections, error) {
 	all := map[netstate.DestinationKey]netstate.Connections{}
-	ranges := indexRanges(ports)
-	err := eachFlow(c.NetNS, nft.StatusDNAT, func(f flow, _ []byte) {
-		f = ranges.normalize(f)
-		key := netstate.DestinationKey{Service: f.service, Addr: f.replier, Port: f.replierPort}
+	ranges := ports.Ranges()
+	err := conntrack.Table{NetNS: c.NetNS}.Each(conntrack.Filter{DNAT: true}, func(f conntrack.Flow) {
+		service, inRange := ranges.ServiceAt(f.Protocol, f.Destination)
+		key := netstate.DestinationKey{Service: service, Addr: f.Server.Addr(), Port: f.Server.Port()}
+		if inRange {
+			key.Port = service.Port
+		}
 		count := all[key]
-		if f.established {
+		if f.Established {
 			count.Active++
 		} else {
 			count.Inactive++

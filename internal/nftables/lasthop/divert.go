@@ -45,7 +45,7 @@ func diversion(service netstate.ServiceKey, backends netstate.Backends) nft.Chai
 }
 
 func markForMasquerading() nft.Rule {
-	return nft.NewRule("may need masquerading", setConnectionMark(masqueradeMark))
+	return nft.NewRule("may need masquerading", setConnectionMark(netstate.MasqueradeMark))
 }
 
 // divertPods returns the prerouting rules that divert the node's pods.
@@ -65,15 +65,10 @@ func divertProcesses(f nft.Family) nft.Rule {
 	return f.Rule("divert processes", f.Service().VerdictMap(divertedMap(f).Name))
 }
 
-// masqueradeMark is the connection mark bit that distinguishes this table's connections to the pods
-// in remoteSet and masqueradedSet from kube-proxy's. Matching the original destination would also
-// work, but the library encodes that match in a form that crashes the nft command.
-const masqueradeMark = 0x2000
-
 // masquerades returns the rules that make replies return through the node. A process chose its
 // source address for the route to the VIP, which may not suit the route to a remote pod.
 func masquerades(f nft.Family) []nft.Rule {
-	wasForVIP := nft.CTMark.HasAny(masqueradeMark)
+	wasForVIP := nft.CTMark.HasAny(netstate.MasqueradeMark)
 	return []nft.Rule{
 		f.Rule("replies would bypass the node", f.Daddr().In(masqueradedSet(f).Name), wasForVIP, nft.Masquerade()),
 		f.Rule("diverted processes", f.Daddr().In(remoteSet(f).Name), wasForVIP, nft.SourceIsLocal(), nft.Masquerade()),

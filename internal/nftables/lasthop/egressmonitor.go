@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/conntrack"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
@@ -59,16 +60,16 @@ func (h *LastHop) EgressUsage(ranges map[netip.Addr]netstate.SourcePorts) (map[n
 	}
 	used := map[path]int{}
 	all := map[netip.Addr]netstate.EgressUsage{}
-	err := eachFlow(h.NetNS, nft.StatusSNAT, func(f flow, _ []byte) {
-		vip := f.source.Addr()
-		if !ranges[vip].Contains(f.source.Port()) {
+	err := conntrack.Table{NetNS: h.NetNS}.Each(conntrack.Filter{SNAT: true}, func(f conntrack.Flow) {
+		vip := f.Client.Addr()
+		if !ranges[vip].Contains(f.Client.Port()) {
 			return
 		}
-		key := path{vip, f.origin.Protocol, netip.AddrPortFrom(f.replier, f.replierPort)}
+		key := path{vip, f.Protocol, f.Server}
 		used[key]++
 		usage := all[vip]
 		usage.Busiest = max(usage.Busiest, used[key])
-		if f.unanswered {
+		if key.protocol == netstate.TCP && !f.Replied && !f.Closed {
 			usage.Unanswered++
 		} else if key.protocol == netstate.TCP {
 			usage.Answered++

@@ -3,10 +3,6 @@ package lasthop
 import (
 	"context"
 	"fmt"
-	"maps"
-	"net"
-	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,7 +10,9 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop/flows"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // TableName differs from the guard's, because a different process writes this table, also on nodes
@@ -29,6 +27,8 @@ type LastHop struct {
 	NetNS int
 	// Timeout limits each exchange with the kernel.
 	Timeout time.Duration
+	// Changed, if set, asks for another Set, because the diverted flows have changed.
+	Changed wakeup.Signal
 
 	mu sync.Mutex
 	// written is the content of the table, or nil if unknown.
@@ -39,104 +39,44 @@ type LastHop struct {
 	missing nft.Modules
 	// hasTimeouts is the result of nft.Namespace.HasTimeouts, while the table has egress.
 	hasTimeouts bool
-	cleaner     cleaner
-	// usedPods are the pods to which this process or its predecessor may have forwarded connections. It is nil before
-	// the first Set.
-	usedPods map[netip.Addr]bool
-	// usedSources are the VIPs to which they may have translated connections.
-	usedSources map[netip.Addr]bool
+
+	inherit    sync.Once
+	reconciler *flows.Reconciler
 }
 
 // Set applies the desired state, atomically for each service. It replaces the table of an earlier
 // process, recreates a deleted table, and removes the table if the state is empty. Open connections
-// stay on their pods, except that those to failed and deleted pods end, and UDP flows follow the
-// rules. That happens in the background, and the next call reports a failure.
+// stay on their pods, except that those to failed and deleted pods end, and UDP flows follow their
+// pods. That happens in the background, and the next call reports a failure.
 func (h *LastHop) Set(ctx context.Context, want netstate.LastHop) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if want.Empty() {
-		h.expectFlows(want)
-		if err := h.remove(); err != nil {
-			return err
-		}
-		return h.cleaner.reconcile(h.deleteFlows)
-	}
-	want, err := h.supported(ctx, want)
-	if err != nil {
-		return err
-	}
 	if h.written != nil && !h.Exists() {
 		h.written = nil
 	}
-	h.expectFlows(want)
+	if !want.Empty() || len(want.Remote) > 0 {
+		var err error
+		if want, err = h.supported(ctx, want); err != nil {
+			return err
+		}
+	}
+	want.Retained = h.Flows().Expect(want, h.written == nil)
+	if want.Empty() {
+		if err := h.remove(); err != nil {
+			return err
+		}
+		return h.Flows().Reconcile()
+	}
 	if err := h.replace(want); err != nil {
 		return err
 	}
 	if err := h.offerIPv6ToNode(want); err != nil {
 		return fmt.Errorf("writing the rules for the node's own ports: %w", err)
 	}
-	return h.cleaner.reconcile(h.deleteFlows)
-}
-
-func (h *LastHop) expectFlows(want netstate.LastHop) {
-	var inherited map[netip.Addr]bool
-	if h.usedPods == nil {
-		inherited = h.listAddresses(vipSet)
-		h.usedSources = h.listAddresses(portSet)
-		h.usedPods = map[netip.Addr]bool{}
-		for _, backends := range want.Services {
-			for _, pod := range backends.Failed {
-				h.usedPods[pod] = true
-			}
-		}
-	}
-	for _, backends := range want.Services {
-		for _, pod := range slices.Concat(backends.Pods, backends.Remote) {
-			h.usedPods[pod.Addr] = true
-		}
-	}
-	desired := desiredFlowsOf(want, h.usedPods)
-	desired.inherited = inherited
-	for vip := range want.Egress.Sources {
-		h.usedSources[vip] = true
-	}
-	desired.sources = maps.Clone(h.usedSources)
-	h.cleaner.expect(desired, h.written == nil)
-}
-
-// listAddresses returns the addresses with which the keys of a set begin, or none if it cannot be read.
-func (h *LastHop) listAddresses(set func(nft.Family) *nftables.Set) map[netip.Addr]bool {
-	addresses := map[netip.Addr]bool{}
-	keys, _ := h.keysOf(set)
-	for _, key := range keys {
-		size := net.IPv4len
-		if len(key) >= net.IPv6len {
-			size = net.IPv6len
-		}
-		addresses[nft.ParseAddress(key[:min(size, len(key))])] = true
-	}
-	return addresses
-}
-
-// keysOf reads a set of both families.
-func (h *LastHop) keysOf(set func(nft.Family) *nftables.Set) (keys [][]byte, _ error) {
-	conn, err := h.namespace().Connect()
-	if err != nil {
-		return nil, err
-	}
-	for _, f := range nft.Families {
-		elements, err := conn.GetSetElements(set(f))
-		if err != nil {
-			return nil, err
-		}
-		for _, element := range elements {
-			keys = append(keys, element.Key)
-		}
-	}
-	return keys, nil
+	return h.Flows().Reconcile()
 }
 
 // replace updates the table, or rewrites it if that is not possible.

@@ -9,6 +9,8 @@ import (
 
 func isDelivered(f nft.Family) nft.Expr { return f.Service().In(deliveredSet(f).Name) }
 
+func isRetained(f nft.Family) nft.Expr { return f.Service().In(retainedSet(f).Name) }
+
 func hasLocalPod(f nft.Family) nft.Expr { return f.Service().In(localSet(f).Name) }
 
 // isBridged matches packets from local pods on the directors' network.

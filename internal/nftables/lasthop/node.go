@@ -22,7 +22,7 @@ func offerToNode(node netstate.Backend) (rules []nft.Rule) {
 		rules = nft.SetDPort(node.Port)
 	}
 	return append(rules, nft.FamilyOf(node.Addr).Rule("the node's address",
-		nft.SkipInCopies(), setConnectionMark(masqueradeMark), nft.SetDaddr(node.Addr), nft.Accept()))
+		nft.SkipInCopies(), setConnectionMark(netstate.MasqueradeMark), nft.SetDaddr(node.Addr), nft.Accept()))
 }
 
 // offerIPv6ToNode replaces the plain DNAT of such services, in a transaction of its own: see nft.SetDaddr.
@@ -40,7 +40,7 @@ func (h *LastHop) offerIPv6ToNode(want netstate.LastHop) error {
 	return h.namespace().Ensure(t)
 }
 
-// nodeDelivery returns the chains that follow all other DNAT rules. Any other connection with masqueradeMark has
+// nodeDelivery returns the chains that follow all other DNAT rules. Any other connection with netstate.MasqueradeMark has
 // been translated by then.
 func nodeDelivery(needed bool) (t nft.Table) {
 	if !needed {
@@ -49,7 +49,7 @@ func nodeDelivery(needed bool) (t nft.Table) {
 	}
 	var rules []nft.Rule
 	for _, f := range nft.Families {
-		rules = append(rules, f.Rule("a program of the node", nft.SkipInCopies(), nft.CTMark.HasAny(masqueradeMark), f.DNATToHeaders()))
+		rules = append(rules, f.Rule("a program of the node", nft.SkipInCopies(), nft.CTMark.HasAny(netstate.MasqueradeMark), f.DNATToHeaders()))
 	}
 	t.Chains = []nft.Chain{toNodeChain.In(podsTable(), rules...), toNodeOutChain.In(podsTable(), rules...)}
 	return t

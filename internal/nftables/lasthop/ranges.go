@@ -40,29 +40,3 @@ func portElement(single *nftables.Set, vip netip.Addr, ports netstate.PortRange,
 	element.KeyEnd = nft.ServiceKey(vip, ports.Protocol, ports.Last)
 	return rangeSet(single), element
 }
-
-// rangeIndex holds the port ranges of each VIP.
-type rangeIndex map[netstate.Key][]netstate.PortRange
-
-func indexRanges(all netstate.ServicePorts) rangeIndex {
-	index := rangeIndex{}
-	for service, list := range all {
-		for _, ports := range list {
-			if ports.First != ports.Last {
-				index[service.Key] = append(index[service.Key], ports)
-			}
-		}
-	}
-	return index
-}
-
-// normalize gives a flow to any port of a range the first port of that range.
-func (index rangeIndex) normalize(f flow) flow {
-	for _, ports := range index[f.service.Key] {
-		if ports.Contains(f.service.Protocol, f.service.Port) {
-			f.service.Port, f.replierPort = ports.First, ports.First
-			break
-		}
-	}
-	return f
-}

@@ -29,9 +29,12 @@ func tracking() []nft.Chain {
 		in.Add(
 			f.Rule("sent by a director", nft.IsFromDirector(), isDelivered(f), nft.Counter(), nft.Retrack(), nft.Accept()),
 			f.Rule("errors from a director", nft.IsFromDirector(), f.IsICMP(), f.ToVIP(), nft.Counter(), nft.Retrack()),
-			f.Rule("from local pods", nft.IsFromLocalClient(), hasLocalPod(f), nft.Counter(), nft.Retrack(), nft.Accept()),
+			f.Rule("from local pods", nft.IsFromLocalClient(), isDelivered(f), nft.Counter(), nft.Retrack(), nft.Accept()),
 		)
-		out.Add(f.Rule("from local processes", nft.IsFromLocalClient(), hasLocalPod(f), nft.Counter(), nft.Retrack(), nft.Accept()))
+		out.Add(f.Rule("from local processes", nft.IsFromLocalClient(), isDelivered(f), nft.Counter(), nft.Retrack(), nft.Accept()))
+		retained := f.Rule("local clients have diverted flows", nft.IsFromLocalClient(), isRetained(f), nft.Retrack(), nft.Accept())
+		in.Add(retained)
+		out.Add(retained)
 	}
 	return []nft.Chain{
 		in, trackChain.In(podsTable(), nft.NewRule("tagged by a guard", nft.IsTagged(), taggedChain.Goto())),
@@ -54,13 +57,15 @@ func delivery(noReset bool) []nft.Chain {
 		// to find the node that knows the connection, so kube-proxy must not translate them.
 		skipUnknown := f.Rule("TCP without SYN", nft.IsTCPWithoutSYN(), isDelivered(f), f.IdentityDNAT())
 		toPods := f.Rule("to the node's pods", f.Service().VerdictMap(chainMap(f).Name))
-		in.Add(skipUnknown)
+		in.Add(skipUnknown, f.Rule("returned after masquerading", nft.SourceIsLocal(), recordReturned(f)))
 		in.Add(divertPods(f)...)
 		in.Add(
 			countConnections(f),
 			f.Rule("replies need the incoming interface", nft.IIFName.In(returningSet().Name), hasLocalPod(f), setConnectionMark(netstate.ReplyMark)),
 			markCiliumPods(f),
 			toPods,
+			// The packet is tracked only for the sake of diverted flows, and no host port must capture it.
+			f.Rule("left to this node's IPVS", nft.IsFromLocalClient(), f.IdentityDNAT()),
 		)
 		probes.Add(f.Rule("probe of a director", f.HopLimit().Is(1), isProbe, resetOrDrop(noReset)))
 		out.Add(skipUnknown, divertProcesses(f), toPods)
@@ -81,12 +86,16 @@ func afterDNAT(noReset bool) []nft.Chain {
 		nft.NewRule("from a client to this node's IPVS", nft.IsUntracked(), nft.Not(nft.IsTagged()), nft.Accept()),
 	)
 	untranslated := untranslatedChain.In(podsTable())
+	noPod := noPodChain.In(podsTable())
 	for _, f := range nft.Families {
+		noPod.Add(f.Rule("returned", nft.CTState.IsNot(nft.StateInvalid), recordReturned(f)))
 		in.Add(f.Rule("still for a VIP", f.ToVIP(), untranslatedChain.Goto()))
 		untranslated.Add(untranslatedRules(f, noReset)...)
 	}
+	noPod.Add(nft.NewRule("clients retransmit", nft.DropUncounted()))
 	return []nft.Chain{
 		in,
+		noPod,
 		translatedChain.In(podsTable(),
 			nft.NewRule(clearTag, nft.IsTagged(), nft.ClearTag()),
 			nft.NewRule("handshakes", nft.IsTCPWithSYN(), handshakes.Chain.Goto())),
@@ -119,28 +128,31 @@ func resetOrDrop(noReset bool) nft.Expr {
 
 // untranslatedRules handle packets for a VIP that got no pod.
 func untranslatedRules(f nft.Family, noReset bool) []nft.Rule {
-	reset := resetOrDrop(noReset)
+	// Conntrack does not translate an invalid segment, although it may know the connection.
+	invalid := nft.CTState.Is(nft.StateInvalid)
+	reset := nft.All(nft.Not(invalid), resetOrDrop(noReset))
+	drop := nft.All(nft.Counter(), noPodChain.Goto())
+	stateless := nft.All(nft.IsFromDirector(), nft.IsTCPWithoutSYN(), f.Service().In(statelessSet(f).Name))
 	forwarded := nft.All(arrivedByUplink(), nft.DestType.IsNot(unix.RTN_LOCAL))
 	return []nft.Rule{
 		// The local IPVS chose this node, so the packet must not return to it.
 		f.Rule("unknown connection by this node's IPVS", nft.IIFName.Is(netstate.OwnPodsEnd), nft.IsTCPWithoutSYN(), reset),
-		f.Rule("no pod for this node's IPVS", nft.IIFName.Is(netstate.OwnPodsEnd), nft.Drop()),
+		f.Rule("no pod for this node's IPVS", nft.IIFName.Is(netstate.OwnPodsEnd), drop),
 		// The sender chose this node. If the local IPVS chose the sender's, the packet would loop.
-		f.Rule("unknown connection of a stateless service",
-			nft.IsFromDirector(), nft.IsTCPWithoutSYN(), f.Service().In(statelessSet(f).Name), reset),
+		f.Rule("unknown connection of a stateless service", stateless, reset),
+		f.Rule("invalid segment of a stateless service", invalid, stateless, drop),
 
 		// The local IPVS may know a connection that another director relayed.
 		f.Rule("unknown connection by a director", nft.IsFromDirector(), nft.IsTCPWithoutSYN(), nft.Accept()),
-		// Clients retransmit.
-		f.Rule("no pod for a director", nft.IsFromDirector(), isDelivered(f), nft.Drop()),
+		f.Rule("no pod for a director", nft.IsFromDirector(), isDelivered(f), drop),
 		// A node that is not a director has no VIP, and would route the packet back.
 		f.Rule("unknown connection by a tunnel", isDelivered(f), arrivedByTunnel(f), nft.IsTCPWithoutSYN(), reset),
-		f.Rule("no pod by a tunnel", isDelivered(f), arrivedByTunnel(f), nft.Drop()),
+		f.Rule("no pod by a tunnel", isDelivered(f), arrivedByTunnel(f), drop),
 		f.Rule("a bridged pod connects to a director", isBridged(f), nft.Accept()),
 		f.Rule("unknown connection", isDelivered(f), routesBackOut(), nft.IsTCPWithoutSYN(), reset),
-		f.Rule("no pod", isDelivered(f), routesBackOut(), nft.Drop()),
+		f.Rule("no pod", isDelivered(f), routesBackOut(), drop),
 		f.Rule("unknown connection by an uplink", isDelivered(f), forwarded, nft.IsTCPWithoutSYN(), reset),
-		f.Rule("no pod by an uplink", isDelivered(f), forwarded, nft.Drop()),
+		f.Rule("no pod by an uplink", isDelivered(f), forwarded, drop),
 	}
 }
 

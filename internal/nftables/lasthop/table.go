@@ -32,6 +32,7 @@ var (
 	// Reached from afterDNATChain.
 	translatedChain   = nft.ChainSpec{Name: "translated"}
 	untranslatedChain = nft.ChainSpec{Name: "untranslated"}
+	noPodChain        = nft.ChainSpec{Name: "no-pod"}
 	masqueradeChain   = nft.ChainSpec{Name: "source-nat", Hook: nftables.ChainHookPostrouting, Priority: 99, Type: nftables.ChainTypeNAT}
 	// After all SNAT, which happens at 100, so replies have the VIP as their source again.
 	mssChain     = nft.ChainSpec{Name: "fit", Hook: nftables.ChainHookPostrouting, Priority: 110}
@@ -49,6 +50,9 @@ func deliveredSet(f nft.Family) *nftables.Set { return familySet(f, "delivered",
 // localSet holds the services with a local pod. It has the same keys as chainMap, because a rule
 // cannot test for a key in a verdict map.
 func localSet(f nft.Family) *nftables.Set { return familySet(f, "served", f.ServiceType()) }
+
+// retainedSet holds netstate.LastHop.Retained.
+func retainedSet(f nft.Family) *nftables.Set { return familySet(f, "retained", f.ServiceType()) }
 
 // statelessSet holds the services with netstate.Backends.Stateless.
 func statelessSet(f nft.Family) *nftables.Set { return familySet(f, "stateless", f.ServiceType()) }
@@ -82,7 +86,7 @@ func fixedSets() []nft.Set {
 	for _, f := range nft.Families {
 		for _, s := range []*nftables.Set{
 			vipSet(f), deliveredSet(f), localSet(f), chainMap(f), hairpinSet(f), mssMap(f),
-			divertedMap(f), remoteSet(f), bridgedSet(f), masqueradedSet(f), statelessSet(f),
+			divertedMap(f), remoteSet(f), bridgedSet(f), masqueradedSet(f), statelessSet(f), retainedSet(f), returnedSet(f),
 		} {
 			sets = append(sets, nft.Set{Set: s})
 		}

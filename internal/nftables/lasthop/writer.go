@@ -1,6 +1,7 @@
 package lasthop
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -129,6 +130,9 @@ func difference(one, other netstate.LastHop) netstate.LastHop {
 		Ports: one.Ports, Returning: without(one.Returning, other.Returning), Bridged: without(one.Bridged, other.Bridged),
 		Uplinks: without(one.Uplinks, other.Uplinks),
 	}
+	if !maps.Equal(one.Retained, other.Retained) {
+		part.Retained = one.Retained
+	}
 	if !one.Egress.Equal(other.Egress) {
 		part.Egress = one.Egress
 	}
@@ -169,17 +173,11 @@ func setElements(of netstate.LastHop) map[string]map[string]nftables.SetElement 
 		}
 	}
 	addEgressElements(of.Egress, add)
-	for _, link := range of.Returning {
-		add(returningSet(), nftables.SetElement{Key: nft.InterfaceName(link)})
-	}
-	for _, link := range of.Uplinks {
-		add(uplinkSet(), nftables.SetElement{Key: nft.InterfaceName(link)})
-	}
-	for vip, size := range of.Tunneled {
-		add(mssMap(nft.FamilyOf(vip)), nftables.SetElement{Key: vip.AsSlice(), Val: binaryutil.BigEndian.PutUint16(size)})
-	}
-	for _, pod := range of.Bridged {
-		add(bridgedSet(nft.FamilyOf(pod)), nftables.SetElement{Key: pod.AsSlice()})
+	addNodeElements(of, add)
+	for service := range of.Retained {
+		f := nft.FamilyOf(service.Key.Addr)
+		add(vipSet(f), nftables.SetElement{Key: service.Key.Addr.AsSlice()})
+		add(retainedSet(f), nftables.SetElement{Key: serviceElement(service)})
 	}
 	for service := range of.Delivered {
 		f := nft.FamilyOf(service.Key.Addr)
@@ -207,6 +205,22 @@ func setElements(of netstate.LastHop) map[string]map[string]nftables.SetElement 
 		}
 	}
 	return all
+}
+
+// addNodeElements adds the elements that belong to no service.
+func addNodeElements(of netstate.LastHop, add func(*nftables.Set, nftables.SetElement)) {
+	for _, link := range of.Returning {
+		add(returningSet(), nftables.SetElement{Key: nft.InterfaceName(link)})
+	}
+	for _, link := range of.Uplinks {
+		add(uplinkSet(), nftables.SetElement{Key: nft.InterfaceName(link)})
+	}
+	for vip, size := range of.Tunneled {
+		add(mssMap(nft.FamilyOf(vip)), nftables.SetElement{Key: vip.AsSlice(), Val: binaryutil.BigEndian.PutUint16(size)})
+	}
+	for _, pod := range of.Bridged {
+		add(bridgedSet(nft.FamilyOf(pod)), nftables.SetElement{Key: pod.AsSlice()})
+	}
 }
 
 func subtract(from, in map[string]nftables.SetElement) []nftables.SetElement {

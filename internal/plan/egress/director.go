@@ -13,6 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
+	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
 	"github.com/lvs-operator/lvs-operator/internal/plan/topology"
 )
 
@@ -71,7 +72,7 @@ func (g *Grant) isOnlyServer(s *plan.Snapshot, pod plan.Pod) bool {
 	spec := &g.VirtualServer.Spec
 	hasUDP := slices.ContainsFunc(spec.Ports, func(p v1alpha1.Port) bool { return p.Protocol == v1alpha1.ProtocolUDP })
 	endpoints := s.Endpoints[types.NamespacedName{Namespace: g.Name.Namespace, Name: spec.ServiceName}]
-	otherEndpoints := slices.ContainsFunc(endpoints, func(e plan.Endpoint) bool { return e.Pod != pod.UID })
+	otherEndpoints := slices.ContainsFunc(endpoints, func(e endpointslice.Endpoint) bool { return e.Pod != pod.UID })
 	otherSelector := spec.PodSelector != nil && !reflect.DeepEqual(spec.PodSelector, Selector(spec))
 	return hasUDP && pod.Ready && !pod.Terminating && len(spec.RealServers) == 0 && !otherEndpoints && !otherSelector
 }

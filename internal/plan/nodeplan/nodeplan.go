@@ -143,6 +143,8 @@ type Pod struct {
 	Unready, Terminating bool
 	// KeepsOpen means that an unready pod keeps its open connections.
 	KeepsOpen bool
+	// KeepsUDP means that a terminating pod keeps its UDP flows.
+	KeepsUDP bool
 }
 
 // Service is the input for one IPVS service.
@@ -178,6 +180,7 @@ func (p *Plan) AddService(s Service, previous map[netstate.DestinationKey]time.T
 	backends := netstate.Backends{
 		Persistence: vs.Service.Persistence, PersistencePrefix: vs.PersistencePrefix(s.Key.Key.Addr),
 		Stateless: s.Stateless, Refused: s.Refused, Masqueraded: s.Masqueraded, Failed: s.failed(best), Node: vs.Selection.Nodes != nil,
+		Finishing: s.finishing(),
 	}
 	ejected := p.addEjectable(&s)
 	for _, pod := range s.Pods {
@@ -226,6 +229,15 @@ func (p *Plan) rampWeight(weight uint32, duration, elapsed time.Duration) uint32
 		p.replanAfter(max(ramp.Until(elapsed), slowstart.MinStep))
 	}
 	return ramp.Weight(elapsed)
+}
+
+func (s *Service) finishing() (pods []netstate.Backend) {
+	for _, pod := range s.Pods {
+		if pod.KeepsUDP {
+			pods = append(pods, pod.Backend)
+		}
+	}
+	return pods
 }
 
 // failed returns the sorted pods whose open connections must be reset.

@@ -29,6 +29,8 @@ type Policy struct {
 	// OnNodeFailure is empty if Quiesce also applies to a dead node.
 	OnNodeFailure           v1alpha1.OnFailure
 	DrainTimeout, SlowStart time.Duration
+	// KeepUDP lets the UDP flows of a terminating pod finish.
+	KeepUDP bool
 	// MinWeight is the quorum: a sum of weights or, if percent is set, a percentage of the total.
 	MinWeight  uint64
 	Percent    bool
@@ -72,6 +74,7 @@ func readPolicy(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 	if spec.ConnectionLimit != nil {
 		p.ConnectionsPerSecond = uint32(max(spec.ConnectionLimit.PerSecond, 0))
 	}
+	p.KeepUDP = spec.Drain != nil && spec.Drain.UDPFlows == v1alpha1.UDPFlowsKeep
 	if spec.Drain != nil && spec.Drain.Timeout != nil {
 		p.DrainTimeout = spec.Drain.Timeout.Duration
 	}

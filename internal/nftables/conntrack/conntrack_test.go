@@ -1,4 +1,4 @@
-package lasthop
+package conntrack
 
 import (
 	"net/netip"
@@ -30,9 +30,11 @@ func flowMessage(vip, pod netip.Addr) []byte {
 func FuzzParseFlow(f *testing.F) {
 	vip, pod := netip.MustParseAddr("192.0.2.100"), netip.MustParseAddr("10.244.1.5")
 	message := flowMessage(vip, pod)
-	want := flow{service: netstate.ServiceKey{Key: netstate.Key{Addr: vip}, Protocol: netstate.UDP, Port: 53}, replier: pod}
-	want.origin = netstate.ServiceKey{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.10")}, Protocol: netstate.UDP}
-	want.source = netip.MustParseAddrPort("192.0.2.10:53")
+	client := netip.MustParseAddr("192.0.2.10")
+	want := Flow{
+		Protocol: netstate.UDP, Source: netip.AddrPortFrom(client, 0), Destination: netip.AddrPortFrom(vip, 53),
+		Client: netip.AddrPortFrom(client, 53), Server: netip.AddrPortFrom(pod, 0),
+	}
 	if got, ok := parseFlow(message); !ok || got != want {
 		f.Errorf("parseFlow = %+v, %t, want %+v", got, ok, want)
 	}
@@ -40,7 +42,7 @@ func FuzzParseFlow(f *testing.F) {
 	f.Add(message[:4])
 	f.Add(message[:len(message)/2])
 	f.Fuzz(func(t *testing.T, message []byte) {
-		if got, ok := parseFlow(message); ok && (!got.replier.IsValid() || !got.service.Key.Addr.IsValid()) {
+		if got, ok := parseFlow(message); ok && (!got.Server.IsValid() || !got.Destination.IsValid()) {
 			t.Errorf("a flow without addresses is accepted: %+v", got)
 		}
 	})

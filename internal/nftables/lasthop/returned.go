@@ -1,0 +1,83 @@
+package lasthop
+
+import (
+	"context"
+	"encoding/binary"
+	"log/slog"
+	"net/netip"
+	"time"
+
+	"github.com/google/nftables"
+
+	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop/flows"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+)
+
+// A local client's flow passes a director if it began before the node had a pod. When its server leaves, the director may
+// choose this node, whose conntrack entry rules out DNAT. Only a packet that returns shows this, so rules record those.
+
+const (
+	returnedInterval = 400 * time.Millisecond
+	// returnedTimeout lets each packet be read at least once.
+	returnedTimeout = 2 * returnedInterval
+	// returnedPause multiplies the duration of a deletion, so that packets cannot keep the agent busy.
+	returnedPause = 10
+)
+
+// returnedSet holds the source and the service of those packets.
+func returnedSet(f nft.Family) *nftables.Set {
+	port := nftables.TypeInetService
+	key := nftables.MustConcatSetType(f.AddressType, port, f.AddressType, nftables.TypeInetProto, port)
+	return filledByRules(familySet(f, "returned", key), returnedTimeout)
+}
+
+func recordReturned(f nft.Family) nft.Expr {
+	key := nft.Key(f.Saddr(), nft.SPort, f.Daddr(), nft.L4Proto, nft.DPort)
+	return nft.All(hasLocalPod(f), nft.SkipInCopies(), key.AddTo(returnedSet(f).Name, nft.DefaultTimeout))
+}
+
+// parseReturned decodes a key of returnedSet.
+func parseReturned(key []byte) (p flows.Packet, ok bool) {
+	const padded = 4
+	size := max(len(key)-3*padded, 0) / 2
+	source, ok := netip.AddrFromSlice(key[:size])
+	if !ok {
+		return p, false
+	}
+	p.Source = netip.AddrPortFrom(source, binary.BigEndian.Uint16(key[size:]))
+	p.Protocol, p.Destination, ok = parsePort(key[size+padded:])
+	return p, ok
+}
+
+// FollowReturned deletes the conntrack entries of returned packets, until ctx ends. Their clients then reach a local pod.
+func (h *LastHop) FollowReturned(ctx context.Context, log *slog.Logger) {
+	for pause := returnedInterval; wakeup.Sleep(ctx, pause); {
+		packets, start := h.returned(), time.Now()
+		if err := h.Flows().DeleteReturned(packets); err != nil {
+			log.Warn("Failed to delete the conntrack entries of returned packets", "error", err)
+		}
+		pause = max(returnedInterval, returnedPause*time.Since(start))
+	}
+}
+
+// returned ignores a missing table, which the next Set restores.
+func (h *LastHop) returned() map[flows.Packet]bool {
+	if !h.hasPods() {
+		return nil
+	}
+	keys, _ := h.keysOf(returnedSet)
+	packets := map[flows.Packet]bool{}
+	for _, key := range keys {
+		if p, ok := parseReturned(key); ok {
+			packets[p] = true
+		}
+	}
+	return packets
+}
+
+func (h *LastHop) hasPods() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.written != nil && len(h.written.Services) > 0
+}
