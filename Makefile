@@ -50,6 +50,9 @@ NATIVE = $(RIG) -timeout 3h -v ./test/native
 NATIVE_FLAGS = $(if $(PRODUCT),-product $(abspath $(PRODUCT))) $(if $(PROFILES),-profiles $(abspath $(PROFILES)))
 # A run with options does not replace the published table.
 NATIVE_BENCH = -args -all $(NATIVE_FLAGS) $(if $(PRODUCT)$(PROFILES)$(SIZES)$(CUTS),,-docs $(abspath docs/reference/benchmarks.md))
+# lifecycle TEST runs one part of the lifecycle suite.
+lifecycle = cd test/robustness/lifecycle && $(RIG) -timeout 0 -v -run '^$(1)$$' -args -seed $(or $(SEED),1) -for $(or $(FOR),10m) -events '$(EVENTS)' \
+  -compare=$(or $(COMPARE),true) $(if $(FLOW_CACHE),-flow-cache) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 # checkout COMMIT clones a commit of this repository as out/baseline.
 checkout = rm -rf out/baseline && git clone -qn . out/baseline && git -C out/baseline checkout -q $(1)
 # The parts of e2e-all. The part rig needs no cluster. Each of the others runs on a cluster of its
@@ -193,8 +196,11 @@ robustness: ## Inject random faults on the rig: SEED=1 FOR=10m. SITE=bond,firewa
 
 .PHONY: robustness-lifecycle
 robustness-lifecycle: ## Replace pods, nodes, objects and etcd under traffic on the rig: SEED=1 FOR=10m. EVENTS=move-pod,reboot-node selects events, COMPARE=false omits the comparison of kernels, LOGS=1 prints all logs.
-	cd test/robustness/lifecycle && $(RIG) -timeout 0 -v -args -seed $(or $(SEED),1) -for $(or $(FOR),10m) -events '$(EVENTS)' \
-	  -compare=$(or $(COMPARE),true) $(if $(FLOW_CACHE),-flow-cache) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
+	$(call lifecycle,TestLifecycle)
+
+.PHONY: robustness-twins
+robustness-twins: ## Compare Services with twins that the real kube-proxy serves, while their pods change. It has the options of robustness-lifecycle.
+	$(call lifecycle,TestTwins)
 
 .PHONY: e2e-all
 e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PARTS)))) ## Run all end-to-end tests, including the long ones. PART=rig, network, pods, routed, services, egress, kube-proxy, rest, update, tutorials, kubeadm, cilium or calico runs one part. SLOWDOWN=3 slows the clocks of emulated nodes.
@@ -210,6 +216,7 @@ e2e-rig:
 	$(MAKE) robustness FOR=3m
 	$(MAKE) robustness REPLAY=test/robustness/testdata
 	$(MAKE) robustness-lifecycle
+	$(MAKE) robustness-twins
 e2e-network e2e-pods: e2e-%:
 	$(E2E) -timeout 60m -run 'TestE2E/($(PART_$*))' ./test/e2e -args $(LAB_FLAGS) -all -pods bridge
 e2e-routed:

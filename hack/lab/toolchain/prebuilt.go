@@ -61,6 +61,16 @@ func (t *Toolchain) Helm(ctx context.Context) (string, error) {
 	return t.Ensure(ctx, "helm")
 }
 
+// KubeProxy returns the path of conda-forge's kube-proxy, or else that of the pinned one.
+func (t *Toolchain) KubeProxy(ctx context.Context) (string, error) {
+	if !t.Pinned {
+		if dir := t.fromConda(ctx, "kubernetes-node="+condaKubernetes); dir != "" {
+			return filepath.Join(dir, "kube-proxy"), nil
+		}
+	}
+	return t.Ensure(ctx, "kube-proxy")
+}
+
 func checkAssets(dir string) (string, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {

@@ -73,8 +73,8 @@ func Version03(t *testing.T, program string) string {
 type Options struct {
 	// File, if set, appears in network.BinDir. It may be a directory.
 	File string
-	// Kubectl adds kubectl to network.BinDir.
-	Kubectl bool
+	// Kubectl and KubeProxy add those programs to network.BinDir.
+	Kubectl, KubeProxy bool
 	// Systemd is a regular expression for the names of the tests that call BootSystemd or StartDHCP. A run
 	// that selects none of them does not download their packages.
 	Systemd string
@@ -160,6 +160,11 @@ func (o Options) addFiles(ctx context.Context, files map[string]string) (err err
 	tools, err := toolchain.New(os.Stdout)
 	if err != nil {
 		return err
+	}
+	if o.KubeProxy {
+		if files["kube-proxy"], err = tools.KubeProxy(ctx); err != nil {
+			return err
+		}
 	}
 	if files["test"], err = testBinary(ctx, tools); err != nil || !o.Kubectl {
 		return err

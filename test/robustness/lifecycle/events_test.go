@@ -88,7 +88,7 @@ func (s *site) reuseAddresses() {
 }
 
 func (s *site) addStranger(after *pod) {
-	stranger := &pod{name: fmt.Sprint("other-", s.next()), machine: after.machine, number: after.number}
+	stranger := &pod{name: fmt.Sprint("other-", s.next()), machine: after.machine, number: after.number, ready: true}
 	s.create(stranger, "other")
 	s.watchStranger(stranger, "meta l4proto udp", "meta l4proto tcp")
 }

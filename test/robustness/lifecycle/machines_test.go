@@ -37,11 +37,7 @@ func (m *machine) podAddresses(n int) []string {
 	return []string{fmt.Sprintf("10.244.%d.%d", m.index+1, n), fmt.Sprintf("fd00:244:%d::%d", m.index+1, n)}
 }
 
-func (s *site) addMachines() {
-	hosts := []network.Host{network.Director(1), network.Director(2), network.Worker(1), network.Worker(2)}
-	if s.oneNode {
-		hosts = hosts[:1]
-	}
+func (s *site) addMachines(hosts ...network.Host) {
 	for i, host := range hosts {
 		s.machines = append(s.machines, &machine{index: i, original: host})
 	}
@@ -54,8 +50,12 @@ func (s *site) addMachines() {
 // routes returns the commands of "ip -batch" for one family, which is an index of addresses.
 func (s *site) routes(m *machine, family int) (commands []string) {
 	for _, other := range s.machines {
-		if other != m {
-			pods := other.podAddresses(0)[family] + []string{"/24", "/64"}[family]
+		switch {
+		case other == m:
+		case s.overlay:
+			commands = append(commands, overlayRoute(other, family)...)
+		default:
+			pods := other.podAddresses(0)[family] + podPrefixLength[family]
 			commands = append(commands, fmt.Sprintf("route add %s via %s", pods, netip.MustParsePrefix(other.original.Addresses[family]).Addr()))
 		}
 	}
@@ -90,19 +90,22 @@ const pluginRules = `table inet plugin {
 	chain postrouting {
 		type nat hook postrouting priority srcnat
 		ip saddr 10.244.0.0/16 ip daddr != 10.244.0.0/16 masquerade
-		ip6 saddr fd00:244::/32 ip6 daddr != fd00:244::/32 masquerade
+		ip6 saddr fd00:244::/32 ip6 daddr != { fd00:244::/32, ff00::/8 } masquerade
 	}
 }`
 
 func (s *site) finishBoot(m *machine) {
-	for family, option := range []string{"-4", "-6"} {
+	if s.overlay {
+		s.addOverlay(m)
+	}
+	for family, option := range familyOption {
 		s.must(network.Batch(s.t.Context(), "ip", s.routes(m, family), option, "-n", m.Name))
 	}
-	_, err := network.Run(s.t.Context(), m.Name, pluginRules, "nft", "-f", "-")
-	s.must(err)
+	s.nft(m.Name, pluginRules)
 	for _, p := range append(s.podsOn(m), m.client) {
 		s.run(p)
 	}
+	s.prepare(m)
 	m.Agent.Start(s.t)
 	if m.isDirector() {
 		m.Director.Start(s.t)

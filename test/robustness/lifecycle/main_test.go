@@ -5,8 +5,8 @@ package lifecycle
 import (
 	"flag"
 	"fmt"
+	"iter"
 	"maps"
-	"math/rand/v2"
 	"reflect"
 	"slices"
 	"strings"
@@ -28,34 +28,64 @@ var (
 )
 
 func TestMain(m *testing.M) {
-	rigtest.Main(m, rigtest.Options{File: "../../../docs/guides/backup.md", Kubectl: true, VirtualTime: true})
+	options := rigtest.Options{File: "../../../docs/guides/backup.md", Kubectl: true, KubeProxy: true, VirtualTime: true}
+	rigtest.Main(m, options)
 }
 
 func TestLifecycle(t *testing.T) {
-	// More threads would only add wake-ups, which are expensive to emulate.
-	t.Setenv("GOMAXPROCS", "1")
-	known := slices.Sorted(maps.Keys(events))
-	names := strings.FieldsFunc(*selected, func(r rune) bool { return r == ',' })
-	for _, name := range names {
-		if events[name] == nil {
-			t.Fatalf("the event %q is not one of %s", name, strings.Join(known, ", "))
-		}
-	}
-	s := newSite(t, rand.New(rand.NewPCG(*seed, 0)), layout{oneNode: *seed%5 == 0, sourceRoutes: *seed%2 == 1})
-	for _, name := range names {
+	checkSelection(t, events)
+	s := newSite(t, *seed, layout{oneNode: *seed%5 == 0, sourceRoutes: *seed%2 == 1})
+	for name := range schedule(s, events) {
 		s.perform(name)
 	}
-	for i := 0; len(names) == 0 && s.traffic.now() < *length; i++ {
-		if i%len(known) == 0 {
-			s.random.Shuffle(len(known), reflect.Swapper(known))
-		}
-		s.perform(known[i%len(known)])
-	}
-	if *logs {
-		t.Log(rigtest.Sh(t, "", "cd "+network.LogDir+" && grep . *"))
-	}
+	s.printLogs()
 	if *compare {
 		s.compareWithFreshStart()
+	}
+}
+
+func selectedEvents() []string {
+	return strings.FieldsFunc(*selected, func(r rune) bool { return r == ',' })
+}
+
+func checkSelection[T any](t *testing.T, known map[string]T) {
+	for _, name := range selectedEvents() {
+		if _, found := known[name]; !found {
+			t.Fatalf("the event %q is not one of %s", name, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
+		}
+	}
+}
+
+// schedule returns the selected events, or else all known ones in random order until the time is over.
+func schedule[T any](s *site, known map[string]T) iter.Seq[string] {
+	if *selected != "" {
+		return slices.Values(selectedEvents())
+	}
+	names := slices.Sorted(maps.Keys(known))
+	return func(yield func(string) bool) {
+		for i := 0; s.traffic.now() < *length; i++ {
+			if i%len(names) == 0 {
+				s.random.Shuffle(len(names), reflect.Swapper(names))
+			}
+			if !yield(names[i%len(names)]) {
+				return
+			}
+		}
+	}
+}
+
+func (s *site) printLogs() {
+	if *logs {
+		s.t.Log(rigtest.Sh(s.t, "", "cd "+network.LogDir+" && grep . *"))
+	}
+}
+
+func (s *site) expectReady(event string) {
+	for deadline := time.Now().Add(statusBound); s.ready() != nil && time.Now().Before(deadline); {
+		time.Sleep(time.Second)
+	}
+	if err := s.ready(); err != nil {
+		s.t.Errorf("after %s: %v", event, err)
 	}
 }
 
@@ -66,12 +96,7 @@ func (s *site) perform(name string) {
 	s.logf("%s at %s", name, time.Now().Format("15:04:05.0"))
 	events[name](s)
 	s.awaitBounds()
-	for deadline := time.Now().Add(statusBound); s.ready() != nil && time.Now().Before(deadline); {
-		time.Sleep(time.Second)
-	}
-	if err := s.ready(); err != nil {
-		s.t.Errorf("after %s: %v", name, err)
-	}
+	s.expectReady(name)
 	for _, problem := range slices.Concat(s.checkIdle(idle), s.traffic.takeViolations(), s.removeStrangers()) {
 		s.t.Errorf("%s: %s", name, problem)
 	}

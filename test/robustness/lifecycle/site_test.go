@@ -3,6 +3,7 @@
 package lifecycle
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -26,6 +27,8 @@ type layout struct {
 	oneNode bool
 	// sourceRoutes leaves the nodes no route to outside clients but that of "Nodes with two networks".
 	sourceRoutes bool
+	// overlay replaces routed pods with a bridge on each node, and VXLAN.
+	overlay bool
 }
 
 // site does the work of kubelets, the network plugin and Kubernetes' controllers. Only the test's goroutine uses it.
@@ -44,25 +47,52 @@ type site struct {
 	serial int
 	// ended has the hosts whose idle connections the current event may end.
 	ended map[string]bool
+	// serve starts the server in a Service's pod. prepare runs when a node has booted, before the operator's programs.
+	serve   func(context.Context, *pod) error
+	prepare func(*machine)
 }
 
 type service struct {
 	name     string
 	replicas int
-	// vips are an IPv4 and an IPv6 address.
-	vips []string
+	// families has 0 for IPv4 and 1 for IPv6, and vips an address for each.
+	families []int
+	vips     []string
+	// twinVIP is empty without a twin.
+	twinVIP  string
+	keepsUDP bool
 }
+
+func (v *service) twinName() string { return v.name + "-twin" }
+
+var dualStack = []int{0, 1}
 
 func allowServices(spec *v1alpha1.DirectorPoolSpec) {
 	spec.Allow[0].Name = "services"
 	spec.Allow[0].Services = v1alpha1.ServicesAutomatic
 }
 
-func newSite(t *testing.T, random *rand.Rand, l layout) *site {
-	s := &site{Rig: rigtest.NewEmpty(t, allowServices), layout: l, t: t, random: random, traffic: newTraffic(t), ended: map[string]bool{}}
-	s.services = []*service{{name: "logs", replicas: 1}, {name: "web", replicas: 3}}
+// newEmptySite returns a site without machines.
+func newEmptySite(t *testing.T, seed uint64, l layout, changes ...func(*v1alpha1.DirectorPoolSpec)) *site {
+	// More threads would only add wake-ups, which are expensive to emulate.
+	t.Setenv("GOMAXPROCS", "1")
+	s := &site{
+		Rig: rigtest.NewEmpty(t, append(changes, allowServices)...), layout: l, t: t,
+		random: rand.New(rand.NewPCG(seed, 0)), traffic: newTraffic(t), ended: map[string]bool{}, prepare: func(*machine) {},
+	}
 	s.SeparateManagement = l.sourceRoutes
-	s.addMachines()
+	return s
+}
+
+func newSite(t *testing.T, seed uint64, l layout) *site {
+	s := newEmptySite(t, seed, l)
+	s.serve = func(ctx context.Context, p *pod) error { return s.traffic.serve(ctx, p.name, p.service.name) }
+	s.services = []*service{{name: "logs", replicas: 1, families: dualStack}, {name: "web", replicas: 3, families: dualStack}}
+	if l.oneNode {
+		s.addMachines(network.Director(1))
+	} else {
+		s.addMachines(network.Director(1), network.Director(2), network.Worker(1), network.Worker(2))
+	}
 	for _, service := range s.services {
 		s.must(s.API.Create(t.Context(), service.object()))
 		s.scale(service)
@@ -136,10 +166,10 @@ func (s *site) ready() error {
 			}
 			vips = append(vips, string(vs.Spec.Addresses[0]))
 		}
-		if v.vips == nil && len(vips) == 2 {
+		if v.vips == nil && len(vips) == len(v.families) {
 			v.vips = vips
 		}
-		if len(vips) != 2 || !slices.Equal(vips, v.vips) {
+		if len(vips) != len(v.families) || !slices.Equal(vips, v.vips) {
 			return fmt.Errorf("%s has the addresses %v, and had %v", v.name, vips, v.vips)
 		}
 	}
