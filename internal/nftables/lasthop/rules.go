@@ -87,8 +87,14 @@ func afterDNAT(noReset bool) []nft.Chain {
 	)
 	untranslated := untranslatedChain.In(podsTable())
 	noPod := noPodChain.In(podsTable())
+	invalidOut := invalidOutChain.In(podsTable(),
+		nft.NewRule("a reset gets no reply", nft.TCPFlagsAre(nft.TCPRST, nft.TCPRST), nft.Accept()))
 	for _, f := range nft.Families {
 		noPod.Add(f.Rule("returned", nft.CTState.IsNot(nft.StateInvalid), recordReturned(f)))
+		// A director would reset the connection, which it does not know.
+		invalidOut.Add(
+			f.Rule("of a local pod's connection", isDelivered(f), nft.Drop()),
+			f.Rule("of a diverted one", isRetained(f), nft.Drop()))
 		in.Add(f.Rule("still for a VIP", f.ToVIP(), untranslatedChain.Goto()))
 		untranslated.Add(untranslatedRules(f, noReset)...)
 	}
@@ -101,7 +107,10 @@ func afterDNAT(noReset bool) []nft.Chain {
 			nft.NewRule("handshakes", nft.IsTCPWithSYN(), handshakes.Chain.Goto())),
 		untranslated,
 		handshakes.Placeholder(podsTable()),
-		afterDNATOutChain.In(podsTable(), nft.NewRule(clearTag, nft.IsTagged(), nft.IsDNATed(), nft.ClearTag())),
+		invalidOut,
+		afterDNATOutChain.In(podsTable(),
+			nft.NewRule(clearTag, nft.IsTagged(), nft.IsDNATed(), nft.ClearTag()),
+			nft.NewRule("invalid segment", nft.CTState.Is(nft.StateInvalid), nft.IsTCP(), invalidOutChain.Goto())),
 	}
 }
 

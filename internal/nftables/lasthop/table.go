@@ -33,6 +33,7 @@ var (
 	translatedChain   = nft.ChainSpec{Name: "translated"}
 	untranslatedChain = nft.ChainSpec{Name: "untranslated"}
 	noPodChain        = nft.ChainSpec{Name: "no-pod"}
+	invalidOutChain   = nft.ChainSpec{Name: "invalid-out"} // Reached from afterDNATOutChain.
 	masqueradeChain   = nft.ChainSpec{Name: "source-nat", Hook: nftables.ChainHookPostrouting, Priority: 99, Type: nftables.ChainTypeNAT}
 	// After all SNAT, which happens at 100, so replies have the VIP as their source again.
 	mssChain     = nft.ChainSpec{Name: "fit", Hook: nftables.ChainHookPostrouting, Priority: 110}
