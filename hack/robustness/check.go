@@ -100,10 +100,11 @@ func (m *model) checkOutages(report *Report, s Service, requests []Request) {
 			s, len(outage), length.Seconds(), example.Flow, example.Start.Seconds(), cmp.Or(example.Err, "late")))
 	}
 	checked := 1 - m.share(allowed)
-	untested := checked < minChecked || len(requests) == 0
+	required := minChecked
 	if s.IsEgress() { // A schedule may keep the only client's node down.
-		untested = !slices.ContainsFunc(requests, func(r Request) bool { return !r.lost() })
+		required *= m.share(m.when(func(t time.Duration) bool { return m.hasServer(s, t) }))
 	}
+	untested := checked < required || !slices.ContainsFunc(requests, func(r Request) bool { return !r.lost() })
 	report.add(untested, finding(m.length, "%s had %d requests, and had to answer for %.0f%% of the time", s, len(requests), 100*checked))
 }
 
