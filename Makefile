@@ -202,6 +202,10 @@ robustness-lifecycle: ## Replace pods, nodes, objects and etcd under traffic on 
 robustness-twins: ## Compare Services with twins that the real kube-proxy serves, while their pods change. It has the options of robustness-lifecycle.
 	$(call lifecycle,TestTwins)
 
+.PHONY: robustness-egress
+robustness-egress: ## Take egress clients and SIPp through rollouts, reboots and outages. It has the options of robustness-lifecycle.
+	$(call lifecycle,Test(Egress|SIPp))
+
 .PHONY: e2e-all
 e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PARTS)))) ## Run all end-to-end tests, including the long ones. PART=rig, network, pods, routed, services, egress, kube-proxy, rest, update, tutorials, kubeadm, cilium or calico runs one part. SLOWDOWN=3 slows the clocks of emulated nodes.
 	@$(if $(PART)$(CALICO),true,echo "The part calico did not run: it needs CALICO=CHECKOUT.")
@@ -217,6 +221,7 @@ e2e-rig:
 	$(MAKE) robustness REPLAY=test/robustness/testdata
 	$(MAKE) robustness-lifecycle
 	$(MAKE) robustness-twins
+	$(MAKE) robustness-egress
 e2e-network e2e-pods: e2e-%:
 	$(E2E) -timeout 60m -run 'TestE2E/($(PART_$*))' ./test/e2e -args $(LAB_FLAGS) -all -pods bridge
 e2e-routed:

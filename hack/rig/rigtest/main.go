@@ -75,6 +75,8 @@ type Options struct {
 	File string
 	// Kubectl and KubeProxy add those programs to network.BinDir.
 	Kubectl, KubeProxy bool
+	// SIPp lets the function Debian run sipp.
+	SIPp bool
 	// Systemd is a regular expression for the names of the tests that call BootSystemd or StartDHCP. A run
 	// that selects none of them does not download their packages.
 	Systemd string
@@ -160,6 +162,13 @@ func (o Options) addFiles(ctx context.Context, files map[string]string) (err err
 	tools, err := toolchain.New(os.Stdout)
 	if err != nil {
 		return err
+	}
+	if o.SIPp {
+		bundle, err := machine.UnpackProgram(ctx, tools.Cache, "sip-tester", "/usr/bin/sipp", os.Stdout)
+		if err != nil {
+			return err
+		}
+		files["sipp"] = bundle.Dir
 	}
 	if o.KubeProxy {
 		if files["kube-proxy"], err = tools.KubeProxy(ctx); err != nil {

@@ -40,11 +40,18 @@ func accept(ctx context.Context, listener net.Listener, pod string) {
 	}
 }
 
+// requestReset makes a server abort the connection.
+const requestReset = 1
+
 func answer(ctx context.Context, conn net.Conn, pod string) {
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	buffer := make([]byte, 1)
 	for _, err := conn.Read(buffer); err == nil; _, err = conn.Read(buffer) {
+		if buffer[0] == requestReset {
+			_ = conn.(*net.TCPConn).SetLinger(0)
+			return
+		}
 		_, _ = conn.Write([]byte(pod))
 	}
 }

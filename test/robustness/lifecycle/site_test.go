@@ -149,6 +149,14 @@ func (v *service) object() *corev1.Service {
 	}
 }
 
+// singleStack is object for a Service with one family.
+func (v *service) singleStack() *corev1.Service {
+	object := v.object()
+	object.Spec.IPFamilyPolicy = nil
+	object.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv4Protocol, corev1.IPv6Protocol}[v.families[0]:][:1]
+	return object
+}
+
 func (s *site) virtualServers(v *service) []v1alpha1.VirtualServer {
 	var list v1alpha1.VirtualServerList
 	s.must(s.API.List(s.t.Context(), &list, client.MatchingLabels{v1alpha1.LabelService: v.name}))

@@ -153,17 +153,22 @@ func (c *traffic) arrived(id int, service string) {
 
 // open connects, and returns the pod that answers.
 func (c *traffic) open(host, vip string) (conn net.Conn, pod string, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), connectTimeout)
+	return c.openTo(host, rigtest.HTTP(vip), connectTimeout)
+}
+
+// openTo connects, and returns the server's answer to one request.
+func (c *traffic) openTo(host, address string, timeout time.Duration) (conn net.Conn, answer string, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	dial := network.DialFrom(host, func() int { return 1024 + int(c.ports.Add(1))%6000 })
-	if conn, err = dial(ctx, "tcp", rigtest.HTTP(vip)); err != nil {
+	dial := network.DialFrom(host, func() int { return 1024 + int(c.ports.Add(1))%28000 })
+	if conn, err = dial(ctx, "tcp", address); err != nil {
 		return nil, "", err
 	}
 	deadline, _ := ctx.Deadline()
-	if pod, err = request(conn, deadline); err != nil {
+	if answer, err = request(conn, deadline); err != nil {
 		_ = conn.Close()
 	}
-	return conn, pod, err
+	return conn, answer, err
 }
 
 func request(conn net.Conn, deadline time.Time) (pod string, err error) {

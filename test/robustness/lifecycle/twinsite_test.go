@@ -107,9 +107,7 @@ func (s *twinSite) addClients() {
 
 // expose creates a Service, its twin and their pods.
 func (s *twinSite) expose(v *service) {
-	ours := v.object()
-	ours.Spec.IPFamilyPolicy = nil
-	ours.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv4Protocol, corev1.IPv6Protocol}[s.family:][:1]
+	ours := v.singleStack()
 	ours.Spec.ExternalTrafficPolicy = s.policy
 	twin := ours.DeepCopy()
 	twin.Name = v.twinName()
