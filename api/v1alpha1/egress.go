@@ -31,6 +31,8 @@ const (
 	ReasonPortsExhausted = "PortsExhausted"
 	// ReasonRepliesNotReturned means that packets for a node's source ports do not reach the node.
 	ReasonRepliesNotReturned = "RepliesNotReturned"
+	// ReasonServersSilent means that a few servers answer none of a node's new connections. They may be down.
+	ReasonServersSilent = "ServersSilent"
 )
 
 // Egress makes pods open their TCP and UDP connections from a VIP. Connections to pods, nodes, VIPs, the API server,
@@ -134,9 +136,14 @@ type NodeEgress struct {
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 
-	// ports are the source ports that the node uses. Directors return replies only for these.
+	// ports are the source ports of the node's new connections.
 	// +optional
 	Ports EgressPorts `json:"ports,omitzero"` //nolint:kubeapilinter // The zero value is invalid, so it can stand for none.
+
+	// reservedPorts include ports, and those that older connections may use. Directors return replies only for these,
+	// except where the VIP serves a port. Defaults to ports.
+	// +optional
+	ReservedPorts EgressPorts `json:"reservedPorts,omitzero"` //nolint:kubeapilinter // As for ports.
 
 	// pods are the sorted UIDs of the pods whose connections the node translates.
 	// +listType=atomic
@@ -145,13 +152,21 @@ type NodeEgress struct {
 	// +optional
 	Pods []string `json:"pods,omitempty"`
 
+	// finishingPods are the sorted UIDs of the pods that are no longer selected, and still have TCP connections from the VIP.
+	// The node keeps its range until those have ended.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=1024
+	// +kubebuilder:validation:items:MaxLength=128
+	// +optional
+	FinishingPods []string `json:"finishingPods,omitempty"`
+
 	// reason is that of the condition EgressReady. It is empty if egress works on this node.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	Reason string `json:"reason,omitempty"`
 
-	// message explains the reason.
+	// message explains the reason. Without one, it describes the connections that do not have the VIP.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional

@@ -1200,8 +1200,14 @@ func (in *NAT) DeepCopy() *NAT {
 func (in *NodeEgress) DeepCopyInto(out *NodeEgress) {
 	*out = *in
 	out.Ports = in.Ports
+	out.ReservedPorts = in.ReservedPorts
 	if in.Pods != nil {
 		in, out := &in.Pods, &out.Pods
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
+	if in.FinishingPods != nil {
+		in, out := &in.FinishingPods, &out.FinishingPods
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}

@@ -37,6 +37,8 @@ type EgressNode interface {
 // Egress is the part of a Forwarder that plans connections from VIPs. Without a Node, it does nothing.
 type Egress struct {
 	Node EgressNode
+	// Connections is egress.View.Connections.
+	Connections func(pod netip.Addr) netstate.PodConnections
 
 	// grants select pods of this node. They include those whose removal is delayed.
 	grants []egress.Grant
@@ -45,11 +47,19 @@ type Egress struct {
 	applied map[types.NamespacedName]v1alpha1.NodeEgress
 }
 
-// egressGrants returns the grants that select a pod of the node, oldest first.
-func (in *inputs) egressGrants() (grants []egress.Grant) {
+// held returns the last reports of this process, or else those of its predecessor.
+func (e *Egress) held(in *inputs) map[types.NamespacedName]v1alpha1.NodeEgress {
+	if e.applied == nil {
+		return in.cluster.Nodes.EgressOf(in.node)
+	}
+	return e.applied
+}
+
+// grantsIn returns the grants that concern a pod of the node, oldest first.
+func (e *Egress) grantsIn(in *inputs) (grants []egress.Grant) {
 	for i := range in.snapshots {
 		for _, g := range egress.Grants(&in.snapshots[i]) {
-			if g.Denial == nil && slices.ContainsFunc(in.planPods, g.Selects) {
+			if g.Denial == nil && g.Concerns(in.planPods, e.held(in)[g.Name]) {
 				grants = append(grants, g)
 			}
 		}
@@ -65,16 +75,23 @@ func hasGrant(grants []egress.Grant, name types.NamespacedName) bool {
 	return slices.ContainsFunc(grants, func(g egress.Grant) bool { return g.Name == name })
 }
 
-// updateGrants delays the removal of grants whose objects may be missing only for a moment. An edit of the VirtualServer
-// or of a pod applies at once. It returns when to call it again, or 0.
+// revokes reports whether a grant is missing because of an edit, or because of the removal of its pool, for which
+// deletedPools has already waited. Directors then stop returning replies.
+func (in *inputs) revokes(g egress.Grant) bool {
+	edited := func(vs v1alpha1.VirtualServer) bool {
+		return vs.UID == g.VirtualServer.UID && vs.Generation != g.VirtualServer.Generation
+	}
+	poolRemoved := in.cluster.Pool(g.VirtualServer.Spec.DirectorPoolName) == nil
+	return poolRemoved || slices.ContainsFunc(in.servers, edited) || slices.ContainsFunc(in.snapshots, g.EditedIn)
+}
+
+// updateGrants delays the removal of grants whose objects may be missing only for a moment. An edit applies at once.
+// It returns when to call it again, or 0.
 func (e *Egress) updateGrants(ctx context.Context, in *inputs, readLive func() (*inputs, error), now time.Time) (time.Duration, error) {
-	next := in.egressGrants()
+	next := e.grantsIn(in)
 	removed := pendingRemovals[egress.Grant]{kind: "egress", total: len(e.grants)}
 	for _, g := range e.grants {
-		edited := func(vs v1alpha1.VirtualServer) bool {
-			return vs.UID == g.VirtualServer.UID && vs.Generation != g.VirtualServer.Generation
-		}
-		if !hasGrant(next, g.Name) && slices.ContainsFunc(in.planPods, g.Selects) && !slices.ContainsFunc(in.servers, edited) {
+		if !hasGrant(next, g.Name) && g.Concerns(in.planPods, e.applied[g.Name]) && !in.revokes(g) {
 			removed.entries = append(removed.entries, g)
 			removed.affected++
 		}
@@ -84,7 +101,7 @@ func (e *Egress) updateGrants(ctx context.Context, in *inputs, readLive func() (
 		if err != nil {
 			return nil, fmt.Errorf("confirming the removal of egress: %w", err)
 		}
-		grants := live.egressGrants()
+		grants := e.grantsIn(live)
 		return func(g egress.Grant) bool { return hasGrant(grants, g.Name) }, nil
 	}
 	retained, wait, err := removed.retained(ctx, &e.guard, now)
@@ -93,15 +110,14 @@ func (e *Egress) updateGrants(ctx context.Context, in *inputs, readLive func() (
 }
 
 // planEgress passes the plan to the EgressNode, and returns it. Its reports hold once the kernel has it.
-func (f *Forwarder) planEgress(ctx context.Context, in *inputs, hop netstate.LastHop, next nodeplan.Plan) egress.Node {
+func (f *Forwarder) planEgress(
+	ctx context.Context, cache client.Reader, in *inputs, hop netstate.LastHop, next nodeplan.Plan,
+) egress.Node {
 	e := &f.Egress
 	if e.Node == nil {
 		return egress.Node{}
 	}
-	view := egress.View{Name: in.node, Pods: in.planPods, Endpoints: next.Endpoints, Held: e.applied}
-	if e.applied == nil {
-		view.Held = in.cluster.Nodes.EgressOf(in.node)
-	}
+	view := egress.View{Name: in.node, Pods: in.planPods, Endpoints: next.Endpoints, Held: e.held(in), Connections: e.Connections}
 	for _, prefix := range in.addresses {
 		view.Addresses = append(view.Addresses, prefix.Addr())
 	}
@@ -113,6 +129,7 @@ func (f *Forwarder) planEgress(ctx context.Context, in *inputs, hop netstate.Las
 	node := egress.ForNode(e.grants, view)
 	if len(node.Owners) > 0 {
 		node.Rules.Internal = in.internalAddresses(slices.Collect(maps.Keys(node.Owners)))
+		node.ProbeVia = in.activeDirectors(cache, e.grants)
 	}
 	e.Node.SetPlan(node)
 	return node
@@ -162,8 +179,8 @@ func (e *Egress) reports(filters map[types.NamespacedName]string) (reports []v1a
 		if report.Reason == "" && filters[name] != "" {
 			report.Reason, report.Message = v1alpha1.ReasonReversePathFiltered, filters[name]
 		}
-		if report.Reason == "" {
-			report.Reason, report.Message = e.Node.Problem(name)
+		if reason, message := e.Node.Problem(name); report.Reason == "" && reason != "" {
+			report.Reason, report.Message = reason, message
 		}
 		reports = append(reports, report)
 	}

@@ -2,9 +2,14 @@ package realserver
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/election"
@@ -98,12 +103,74 @@ func missingForEgress(director *v1alpha1.Director, vip netip.Addr) string {
 	return ""
 }
 
-// slimEgressStatus keeps what unableDirector reads. The roles of other directors would wake every agent at each takeover.
+// activeDirectors returns egress.Node.ProbeVia, which reads the current roles from the cache.
+func (in *inputs) activeDirectors(cache client.Reader, grants []egress.Grant) func(vip netip.Addr) []netip.Addr {
+	node, pools := in.node, map[netip.Addr]*v1alpha1.DirectorPool{}
+	for i := range grants {
+		for _, vip := range parsed.Addresses(grants[i].VirtualServer) {
+			pools[vip] = in.cluster.Pool(grants[i].VirtualServer.Spec.DirectorPoolName)
+		}
+	}
+	return func(vip netip.Addr) []netip.Addr {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		var directors v1alpha1.DirectorList
+		if pools[vip] == nil || list(ctx, cache, &directors) != nil {
+			return nil
+		}
+		return activePeers(directors.Items, pools[vip], node, vip)
+	}
+}
+
+// activePeers returns the addresses of the directors that report a VIP's group, if the node is a standby for it. After a
+// takeover, they include the dead one.
+func activePeers(directors []v1alpha1.Director, pool *v1alpha1.DirectorPool, node string, vip netip.Addr) (active []netip.Addr) {
+	group := int32(election.GroupOf(vip, int(pool.Spec.Election.Groups)))
+	isStandby := false
+	for i := range directors {
+		d := &directors[i]
+		isActive := slices.ContainsFunc(d.Status.Groups, func(g v1alpha1.GroupStatus) bool { return g.Group == group })
+		switch {
+		case d.Spec.DirectorPoolName != pool.Name:
+		case d.Name == node:
+			isStandby = !isActive
+		case isActive:
+			active = append(active, addressesLike(d, vip)...)
+		}
+	}
+	if !isStandby {
+		return nil
+	}
+	return active
+}
+
+// addressesLike returns a director's addresses on its announcement interface that have the family of a VIP.
+func addressesLike(d *v1alpha1.Director, vip netip.Addr) (all []netip.Addr) {
+	for _, text := range []string{d.Status.Address, d.Status.IPv6Address} {
+		host, _, _ := strings.Cut(text, "/")
+		if addr, _ := netip.ParseAddr(host); addr.IsGlobalUnicast() && addr.Is4() == vip.Is4() {
+			all = append(all, addr)
+		}
+	}
+	return slices.Compact(all)
+}
+
+// directorInputs returns the part of a cached Director that plans depend on. Only unableDirector reads roles, and those
+// of other directors would wake every agent at each takeover.
+func directorInputs(cached *v1alpha1.Director) any {
+	d := cached.DeepCopy()
+	if len(d.Status.MissingModules) == 0 {
+		d.Status.Groups = nil
+	}
+	return versionless(d)
+}
+
+// slimEgressStatus keeps what unableDirector and activePeers read.
 func slimEgressStatus(from *v1alpha1.Director, to *v1alpha1.DirectorStatus) {
+	to.Groups = from.Status.Groups
 	for _, vip := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
 		if module := missingForEgress(from, vip); module != "" {
 			to.MissingModules = append(to.MissingModules, v1alpha1.MissingModule{Name: module})
-			to.Groups = from.Status.Groups
 		}
 	}
 }

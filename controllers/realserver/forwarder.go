@@ -140,7 +140,7 @@ func (f *Forwarder) sync(
 	}
 	tunnelErr := f.prepareRoutes(ctx, in, &hop, tunneled)
 	f.markOwnReplies(hop, next.ReachedAt)
-	outgoing := f.planEgress(ctx, forEgress, hop, next)
+	outgoing := f.planEgress(ctx, cache, forEgress, hop, next)
 	if err := f.LastHop.Set(ctx, hop); err != nil {
 		return 0, errors.Join(err, tunnelErr)
 	}

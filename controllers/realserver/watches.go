@@ -60,7 +60,7 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 			predicate.Or(snapshot.SpecChanged(), predicate.AnnotationChangedPredicate{}))).
 		Watches(&corev1.Namespace{}, all, builder.WithPredicates(predicate.LabelChangedPredicate{})).
 		Watches(&corev1.Node{}, all, builder.WithPredicates(changed(func(node *corev1.Node) any { return versionless(node.DeepCopy()) }))).
-		Watches(&v1alpha1.Director{}, all, builder.WithPredicates(changed(func(d *v1alpha1.Director) any { return versionless(d.DeepCopy()) }))).
+		Watches(&v1alpha1.Director{}, all, builder.WithPredicates(changed(directorInputs))).
 		// Every change of the status is verified, but only its addresses are an input.
 		Watches(&v1alpha1.RealServerNode{}, handler.Funcs{UpdateFunc: func(_ context.Context, _ event.UpdateEvent, q queue) { enqueue(q) }}).
 		Watches(&v1alpha1.RealServerNode{}, all, builder.WithPredicates(changed(func(node *v1alpha1.RealServerNode) any {

@@ -20,7 +20,11 @@ func setEgressReady(conditions *[]metav1.Condition, o observation, now time.Time
 	}
 	worst := pending("the Service has no VirtualServer yet")
 	for i := range o.servers {
-		if result := egressResult(&o.servers[i], settings); i == 0 || severity(result) > severity(worst) {
+		result := egressResult(&o.servers[i], settings)
+		// Either family's message may name connections without the VIP.
+		bothWork := result.Status == metav1.ConditionTrue && worst.Status == metav1.ConditionTrue
+		saysMore := bothWork && len(result.Message) > len(worst.Message)
+		if i == 0 || severity(result) > severity(worst) || saysMore {
 			worst = result
 		}
 	}

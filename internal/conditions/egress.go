@@ -3,6 +3,7 @@ package conditions
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -20,7 +21,7 @@ func (s *conditionSet) egressReady(in Outcome, accepted, programmed metav1.Condi
 		return
 	}
 	problems, hasPods := egressProblems(in)
-	failures := slices.DeleteFunc(slices.Clone(problems), func(p *admission.Denial) bool { return p.Reason == v1alpha1.ReasonPending })
+	failures := slices.DeleteFunc(slices.Clone(problems), isUndecided)
 	switch {
 	case accepted.Status != metav1.ConditionTrue:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonNotAccepted, accepted.Message)
@@ -31,12 +32,30 @@ func (s *conditionSet) egressReady(in Outcome, accepted, programmed metav1.Condi
 	case len(failures) > 0:
 		s.set(kind, metav1.ConditionFalse, failures[0].Reason, describeProblems(failures))
 	case len(problems) > 0:
-		s.set(kind, metav1.ConditionUnknown, v1alpha1.ReasonPending, describeProblems(problems))
+		s.set(kind, metav1.ConditionUnknown, problems[0].Reason, describeProblems(problems))
 	case !hasPods:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonNotSelected, "the selector matches no pod on any node")
 	default:
-		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonReady, "all selected pods connect from the VIP, and replies reach their nodes")
+		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonReady, describeWorkingEgress(in))
 	}
+}
+
+func isUndecided(p *admission.Denial) bool {
+	return p.Reason == v1alpha1.ReasonPending || p.Reason == v1alpha1.ReasonServersSilent
+}
+
+func describeWorkingEgress(in Outcome) string {
+	var notes []string
+	for _, addr := range addressesOf(in.VirtualServer) {
+		for _, note := range in.Addresses[addr].Egress.Notes {
+			notes = append(notes, strings.Split(note, ". ")...)
+		}
+	}
+	if len(notes) == 0 {
+		return "all selected pods connect from the VIP, and replies reach their nodes"
+	}
+	slices.Sort(notes)
+	return "new connections come from the VIP, and replies reach their nodes. " + joinLimited(slices.Compact(notes), ". ")
 }
 
 // egressProblems adds failed nodes to the plans' problems, because the last report of such a node stays.
@@ -71,10 +90,11 @@ func describeProblems(problems []*admission.Denial) string {
 // limitEgress fits reports into a RealServerNode.
 func limitEgress(reports []v1alpha1.NodeEgress) (kept []v1alpha1.NodeEgress) {
 	for _, report := range reports {
-		if len(reports) > maxNodeEgress && len(report.Pods) == 0 {
+		if len(reports) > maxNodeEgress && len(report.Pods)+len(report.FinishingPods) == 0 {
 			continue // It only reports a problem, and must not displace another tenant's ports.
 		}
 		report.Pods = report.Pods[:min(len(report.Pods), maxNodeEgress)]
+		report.FinishingPods = report.FinishingPods[:min(len(report.FinishingPods), maxNodeEgress)]
 		report.Message = shorten(report.Message, maxNodeEgress)
 		kept = append(kept, report)
 	}

@@ -60,6 +60,8 @@ type Egress struct {
 	// Sources is keyed by VIP, and Pods maps the address of each selected pod to its VIP.
 	Sources map[netip.Addr]EgressSource
 	Pods    map[netip.Addr]netip.Addr
+	// Finishing is like Pods for those that are no longer selected. They keep their TCP connections.
+	Finishing map[netip.Addr]netip.Addr
 	// Internal are the sorted addresses of nodes, VIPs and the API server. Connections to them are not translated.
 	Internal    []netip.Addr
 	PodNetworks AddrRanges
@@ -82,6 +84,8 @@ func (e Egress) Applies(vip, server netip.Addr) bool {
 type EgressSource struct {
 	// Ports are the node's own. Without any, the node drops new connections.
 	Ports SourcePorts
+	// Former are the rest of its range, which served ports separate from Ports. Only older connections use them.
+	Former []SourcePorts
 	// Except are the servers that do not see the VIP.
 	Except AddrRanges
 	// Served take precedence over Ports for UDP.
@@ -93,20 +97,40 @@ type EgressSource struct {
 // ServedPorts translates the ports on which a pod listens to those of the VIP. Replies return through IPVS.
 type ServedPorts struct{ Pod, VIP SourcePorts }
 
-// UDPPorts returns the ports to which a pod's source port is translated.
-func (s EgressSource) UDPPorts(from uint16) SourcePorts {
-	for _, served := range s.Served {
-		if served.Pod.Contains(from) {
-			return served.VIP
-		}
-	}
-	return s.Ports
+// Owns reports whether the replies to a port return to the node.
+func (s EgressSource) Owns(port uint16) bool {
+	return s.Ports.Contains(port) || slices.ContainsFunc(s.Former, func(p SourcePorts) bool { return p.Contains(port) })
 }
 
-// EgressUsage summarizes a node's connections from one VIP.
+// ServedFrom returns the served ports to which a pod's UDP port is translated, if there are any.
+func (s EgressSource) ServedFrom(port uint16) (_ SourcePorts, found bool) {
+	for _, served := range s.Served {
+		if served.Pod.Contains(port) {
+			return served.VIP, true
+		}
+	}
+	return SourcePorts{}, false
+}
+
+// EgressUsage describes a node's connections from one VIP.
 type EgressUsage struct {
 	// Busiest is the largest number of source ports in use for one protocol, server and port.
 	Busiest int
-	// Answered and Unanswered count TCP connections.
-	Answered, Unanswered int
+	// Connections has those of TCP.
+	Connections map[EgressConnection]Present
+}
+
+// EgressConnection is a TCP connection from a VIP, or an attempt.
+type EgressConnection struct {
+	Server   netip.AddrPort
+	Port     uint16
+	Answered bool
+}
+
+// PodConnections describes the open TCP connections of a selected or finishing pod.
+type PodConnections struct {
+	// WithoutVIP counts those that a selected pod opened before it had the VIP.
+	WithoutVIP int
+	// Finished means that a finishing pod has none from the VIP.
+	Finished bool
 }

@@ -190,8 +190,19 @@ spec:
                   description: NodeEgress is an agent's report on a VirtualServer
                     whose egress selects pods of its node.
                   properties:
+                    finishingPods:
+                      description: |-
+                        finishingPods are the sorted UIDs of the pods that are no longer selected, and still have TCP connections from the VIP.
+                        The node keeps its range until those have ended.
+                      items:
+                        maxLength: 128
+                        type: string
+                      maxItems: 1024
+                      type: array
+                      x-kubernetes-list-type: atomic
                     message:
-                      description: message explains the reason.
+                      description: message explains the reason. Without one, it describes
+                        the connections that do not have the VIP.
                       maxLength: 1024
                       minLength: 1
                       type: string
@@ -211,8 +222,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     ports:
-                      description: ports are the source ports that the node uses.
-                        Directors return replies only for these.
+                      description: ports are the source ports of the node's new connections.
                       properties:
                         first:
                           description: first is the lowest port.
@@ -236,6 +246,27 @@ spec:
                       maxLength: 64
                       minLength: 1
                       type: string
+                    reservedPorts:
+                      description: |-
+                        reservedPorts include ports, and those that older connections may use. Directors return replies only for these,
+                        except where the VIP serves a port. Defaults to ports.
+                      properties:
+                        first:
+                          description: first is the lowest port.
+                          format: int32
+                          maximum: 65535
+                          minimum: 4096
+                          type: integer
+                        last:
+                          description: last is the highest port.
+                          format: int32
+                          maximum: 65535
+                          minimum: 4096
+                          type: integer
+                      required:
+                      - first
+                      - last
+                      type: object
                     virtualServer:
                       description: virtualServer has the form NAMESPACE/NAME.
                       maxLength: 317

@@ -151,6 +151,13 @@ groups:
     annotations:
       summary: '{{ $labels.instance }} has few source ports of {{ $labels.vip }} left for one server.'
       runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsegressportsexhausted
+  - alert: LVSEgressRepliesLost
+    expr: lvs_realserver_egress_replies_lost == 1
+    for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: 'The pods of {{ $labels.instance }} get no replies to their connections from {{ $labels.vip }}.'
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsegressreplieslost
   - alert: LVSHashTableTooSmall
     expr: lvs_director_ipvs_entries / lvs_director_ipvs_buckets > 4
     for: 10m

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -51,7 +52,8 @@ func egressSetUp(e *evidence, declared metav1.Condition) finding {
 	case c.Status == metav1.ConditionFalse:
 		return failure(c.Reason, "%s", c.Message).fix(sectionEgress, "Follow the message, and check EgressReady", "%s", e.kubectl("describe"))
 	case c.Status == metav1.ConditionTrue:
-		return found(OK, "the nodes of all selected pods have source ports")
+		notes := strings.Split(c.Message, ". ")[1:]
+		return found(OK, "the nodes of all selected pods have source ports").with(notes...)
 	default:
 		return found(Unknown, "%s", cmp.Or(c.Message, "no director has reported on egress"))
 	}

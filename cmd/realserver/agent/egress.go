@@ -26,6 +26,7 @@ func (c *cluster) addEgress(node *repairer, runtime podegress.Runtime) {
 	c.egress = egressNode{podegress.NewMonitor(node.hop, c.changed.Notify, log), podegress.NewTracker(node, runtime, log)}
 	c.forwarder.LastHop = c.egress.tracker
 	c.forwarder.Egress.Node = c.egress
+	c.forwarder.Egress.Connections = node.hop.Flows().ConnectionsOf
 	metrics.Registry.MustRegister(c.egress.Monitor)
 }
 

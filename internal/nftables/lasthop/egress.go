@@ -2,7 +2,6 @@ package lasthop
 
 import (
 	"net/netip"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +18,8 @@ import (
 const (
 	// closedTimeout replaces conntrack's 120 s for the connections that would otherwise use up the ports.
 	closedTimeout = 2 * time.Second
+	// attemptTimeout does the same while a server is silent. It covers two retransmissions.
+	attemptTimeout = 5 * time.Second
 	// A VIP's connections keep the usual timeout up to one per second for each portsPerRate ports, and in a burst of
 	// one for each portsPerBurst. They then occupy less than half of the ports.
 	portsPerRate, portsPerBurst = 400, 8
@@ -42,6 +43,11 @@ func routeChain(vip netip.Addr) nft.ChainSpec {
 	return nft.ChainSpec{Name: "route-" + sourceChain(vip).Name}
 }
 
+// finishingRouteChain leads to routeChain only for connections from the VIP.
+func finishingRouteChain(vip netip.Addr) nft.ChainSpec {
+	return nft.ChainSpec{Name: "finishing-" + sourceChain(vip).Name}
+}
+
 // sourceMap and routeMap map the addresses of pods to those chains.
 func sourceMap(f nft.Family) *nftables.Set {
 	return f.NewMap(podsTable(), "egress-pods", f.AddressType, nftables.TypeVerdict)
@@ -53,6 +59,9 @@ func routeMap(f nft.Family) *nftables.Set {
 
 func internalSet(f nft.Family) *nftables.Set { return familySet(f, "egress-internal", f.AddressType) }
 func knownSet(f nft.Family) *nftables.Set    { return familySet(f, "egress-known", f.AddressType) }
+
+// finishingSet holds the keys of netstate.Egress.Finishing.
+func finishingSet(f nft.Family) *nftables.Set { return familySet(f, "egress-finishing", f.AddressType) }
 
 // portSet holds the node's range of each VIP.
 func portSet(f nft.Family) *nftables.Set {
@@ -91,7 +100,7 @@ func filledByRules(s *nftables.Set, timeout time.Duration) *nftables.Set {
 func egressSets() (sets []nft.Set) {
 	for _, f := range nft.Families {
 		for _, s := range []*nftables.Set{
-			sourceMap(f), routeMap(f), internalSet(f), knownSet(f), portSet(f), gateSet(f), retryMap(f), probeSet(f),
+			sourceMap(f), routeMap(f), internalSet(f), knownSet(f), finishingSet(f), portSet(f), gateSet(f), retryMap(f), probeSet(f),
 		} {
 			sets = append(sets, nft.Set{Set: s})
 		}
@@ -100,7 +109,7 @@ func egressSets() (sets []nft.Set) {
 }
 
 func shortTimeout() *nftables.NamedObj {
-	return nft.ClosedTimeout(podsTable(), "egress-short", closedTimeout)
+	return nft.ShortTimeouts(podsTable(), "egress-short", closedTimeout, attemptTimeout)
 }
 
 func opensConnection() nft.Expr { return nft.TCPFlagsAre(nft.TCPSYN|nft.TCPACK, nft.TCPSYN) }
@@ -121,7 +130,8 @@ func needsRoutes(e netstate.Egress) bool {
 // sameEgressLayout reports whether addEgress gives the same result for both.
 func sameEgressLayout(a, b netstate.Egress) bool {
 	sameUse := (len(a.Sources) > 0) == (len(b.Sources) > 0)
-	return sameUse && needsRoutes(a) == needsRoutes(b) && slices.Equal(a.PodNetworks, b.PodNetworks)
+	sameFinishing := (len(a.Finishing) > 0) == (len(b.Finishing) > 0)
+	return sameUse && sameFinishing && needsRoutes(a) == needsRoutes(b) && slices.Equal(a.PodNetworks, b.PodNetworks)
 }
 
 // addEgress extends the result of layout. It adds no base chain, each of which would cost every packet some time.
@@ -140,6 +150,9 @@ func addEgress(t *nft.Table, e netstate.Egress) {
 		if needsRoutes(e) {
 			t.Prepend(afterDNATChain, f.Rule("egress by another network", nft.Not(nft.IsReply()), f.Saddr().VerdictMap(routeMap(f).Name)))
 		}
+		if len(e.Finishing) > 0 {
+			t.Prepend(afterDNATChain, dropReopening(f))
+		}
 
 		toOwnPort := nft.All(f.ToVIP(), isOwnPort(f, f.Daddr(), nft.DPort))
 		isProbe := nft.TransportHeader.Uint32(8).Is(egressProbePayload)
@@ -155,6 +168,12 @@ func addEgress(t *nft.Table, e netstate.Egress) {
 		t.Prepend(untranslatedChain, stray, f.Rule("error for no connection of a local pod",
 			f.IsICMP(), nft.CTState.Is(nft.StateInvalid), isOwnPort(f, f.Daddr(), f.QuotedSPort()), nft.Drop()))
 	}
+}
+
+// dropReopening keeps a finishing pod from opening a connection from the port of an old one, whose VIP it would inherit.
+func dropReopening(f nft.Family) nft.Rule {
+	inheritsSource := nft.All(nft.CTState.Is(nft.StateEstablished), nft.CTStatus.HasAny(nft.StatusSNAT))
+	return f.Rule("a finishing pod reuses a port", opensConnection(), f.Saddr().In(finishingSet(f).Name), inheritsSource, nft.Drop())
 }
 
 // selectionRules pass the first packet of a selected pod to its sourceChain. The remaining rules are the gate.
@@ -190,12 +209,17 @@ func describeSource(vip netip.Addr, source netstate.EgressSource, hasTimeouts bo
 	f := nft.FamilyOf(vip)
 	except := forRanges(f, "other destinations", f.Daddr(), source.Except, nft.Return())
 	t.AddChain(podsTable(), routeChain(vip))
+	t.AddChain(podsTable(), finishingRouteChain(vip))
 	if source.Mark != 0 {
+		t.Append(finishingRouteChain(vip), nft.NewRule("opened from the VIP", nft.CTMark.HasAny(netstate.MasqueradeMark), routeChain(vip).Goto()))
 		t.Append(routeChain(vip), except...)
 		t.Append(routeChain(vip), skipInternal(f), nft.NewRule("the VIP's network", nft.IsTCPOrUDP(), setPacketMark(source.Mark)))
 	}
 	chain := sourceChain(vip)
 	t.AddChain(podsTable(), chain, except...)
+	if source.Mark != 0 {
+		t.Append(chain, nft.NewRule("keeps its route while the pod finishes", setConnectionMark(netstate.MasqueradeMark)))
+	}
 	for _, served := range source.Served {
 		fromTarget := nft.All(nft.IsUDP(), nft.SPort.Between(served.Pod.First, served.Pod.Last))
 		t.Append(chain, f.Rule("from a served port", fromTarget, nft.SNAT(vip, served.VIP)))
@@ -215,70 +239,4 @@ func describeSource(vip netip.Addr, source netstate.EgressSource, hasTimeouts bo
 		f.Rule("repeated SYN", opensConnection(), nft.SkipInCopies(), samePort),
 		f.Rule("the node's ports", nft.SkipInCopies(), nft.RandomSNAT(vip, source.Ports)))
 	return t
-}
-
-func addEgressElements(e netstate.Egress, add func(*nftables.Set, nftables.SetElement)) {
-	for vip, source := range e.Sources {
-		add(vipSet(nft.FamilyOf(vip)), nftables.SetElement{Key: vip.AsSlice()})
-		if source.Ports.Len() > 0 {
-			add(portSet(nft.FamilyOf(vip)), nft.PortsElement(vip, source.Ports))
-		}
-	}
-	for pod, vip := range e.Pods {
-		add(sourceMap(nft.FamilyOf(pod)), nftables.SetElement{Key: pod.AsSlice(), VerdictData: sourceChain(vip).GotoVerdict()})
-		add(routeMap(nft.FamilyOf(pod)), nftables.SetElement{Key: pod.AsSlice(), VerdictData: routeChain(vip).JumpVerdict()})
-	}
-	for _, addr := range e.Internal {
-		add(internalSet(nft.FamilyOf(addr)), nftables.SetElement{Key: addr.AsSlice()})
-	}
-	for _, addr := range e.Known {
-		add(knownSet(nft.FamilyOf(addr)), nftables.SetElement{Key: addr.AsSlice()})
-	}
-}
-
-// writeEgress queues the gate and the chains that differ. Rewriting a chain would refill its burst.
-func (w *writer) writeEgress(have, want netstate.Egress) error {
-	if len(want.Sources) == 0 {
-		return nil
-	}
-	if len(have.Sources) == 0 && w.hasTimeouts {
-		w.conn.AddObj(shortTimeout())
-	}
-	var t nft.Table
-	for vip, source := range want.Sources {
-		if before, found := have.Sources[vip]; !found || !reflect.DeepEqual(before, source) {
-			t.Chains = append(t.Chains, describeSource(vip, source, w.hasTimeouts).Chains...)
-		}
-	}
-	for _, f := range nft.Families {
-		gate := nft.Set{Set: gateSet(f), Exclusive: true}
-		// The kernel takes a timeout below one tick for none.
-		if left := time.Until(want.GateUntil); left > 10*time.Millisecond {
-			gate.Elements = []nftables.SetElement{{Key: []byte{byte(f.TableFamily)}, Timeout: left}}
-		}
-		t.Sets = append(t.Sets, gate)
-	}
-	return t.Queue(w.conn)
-}
-
-// deleteEgress queues the deletion of all that is no longer referenced.
-func (w *writer) deleteEgress(have, want netstate.Egress) {
-	for vip := range have.Sources {
-		if _, stays := want.Sources[vip]; !stays {
-			w.deleteChain(sourceChain(vip).In(podsTable()).Chain)
-			w.deleteChain(routeChain(vip).In(podsTable()).Chain)
-		}
-	}
-	if len(have.Sources) == 0 || len(want.Sources) > 0 {
-		return
-	}
-	for _, chain := range []nft.ChainSpec{egressChain.For(nft.IPv4), egressChain.For(nft.IPv6), egressUDPChain} {
-		w.deleteChain(chain.In(podsTable()).Chain)
-	}
-	for _, s := range egressSets() {
-		w.conn.DelSet(s.Set)
-	}
-	if w.hasTimeouts {
-		w.conn.DeleteObject(shortTimeout())
-	}
 }

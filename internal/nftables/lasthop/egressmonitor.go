@@ -3,11 +3,14 @@ package lasthop
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"net/netip"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/conntrack"
@@ -22,7 +25,11 @@ const (
 
 // ProbeEgress sends a datagram to the node's own ports of each VIP, as a server would send a reply. It returns the VIPs
 // whose datagrams a director has returned. The calling thread must be in the node's network namespace.
-func (h *LastHop) ProbeEgress(ctx context.Context, ranges map[netip.Addr]netstate.SourcePorts) (map[netip.Addr]bool, error) {
+//
+// A standby's own guard would return its datagram, so it goes to the directors that via returns, if there are any.
+func (h *LastHop) ProbeEgress(
+	ctx context.Context, ranges map[netip.Addr]netstate.SourcePorts, via func(vip netip.Addr) []netip.Addr,
+) (map[netip.Addr]bool, error) {
 	socket, err := net.ListenUDP("udp", nil)
 	if err != nil {
 		return nil, fmt.Errorf("opening a socket for egress probes: %w", err)
@@ -33,7 +40,13 @@ func (h *LastHop) ProbeEgress(ctx context.Context, ranges map[netip.Addr]netstat
 		port := ports.First + rand.N(ports.Last-ports.First+1)
 		pending[string(nft.AddressPort(vip, port))] = vip
 		// A datagram that cannot be sent counts as lost.
-		_, _ = socket.WriteToUDPAddrPort(binary.BigEndian.AppendUint32(nil, egressProbePayload), netip.AddrPortFrom(vip, port))
+		directors, to := via(vip), netip.AddrPortFrom(vip, port)
+		for _, director := range directors {
+			_ = sendThrough(director, to)
+		}
+		if len(directors) == 0 {
+			_, _ = socket.WriteToUDPAddrPort(binary.BigEndian.AppendUint32(nil, egressProbePayload), to)
+		}
 	}
 	returned := map[netip.Addr]bool{}
 	deadline := time.Now().Add(egressProbeTimeout)
@@ -51,6 +64,31 @@ func (h *LastHop) ProbeEgress(ctx context.Context, ranges map[netip.Addr]netstat
 	return returned, ctx.Err()
 }
 
+// sendThrough sends a probe to a neighbor. A raw socket routes by its argument, and not by the packet's header.
+func sendThrough(neighbor netip.Addr, to netip.AddrPort) error {
+	socket, err := net.ListenIP(fmt.Sprintf("ip%s:%d", nft.FamilyOf(neighbor).Version, unix.IPPROTO_RAW), nil)
+	if err != nil {
+		return err
+	}
+	_, err = socket.WriteToIP(probePacket(to), &net.IPAddr{IP: neighbor.AsSlice()})
+	return errors.Join(err, socket.Close())
+}
+
+// probePacket has a dummy source (RFC 7600 and RFC 6666), because the guard drops packets that return with an address
+// of the node. It has no UDP checksum, because no socket receives it. The kernel completes an IPv4 header.
+func probePacket(to netip.AddrPort) []byte {
+	const size, hopLimit = 12, 64
+	header := []byte{0x45, 0, 0, 0, 0, 0, 0, 0, hopLimit, unix.IPPROTO_UDP, 0, 0, 192, 0, 0, 8}
+	if to.Addr().Is6() {
+		header = append([]byte{0x60, 0, 0, 0, 0, size, unix.IPPROTO_UDP, hopLimit}, netip.MustParseAddr("100::").AsSlice()...)
+	}
+	packet := append(header, to.Addr().AsSlice()...)
+	for _, field := range []uint16{netstate.DeliveryProbePort, to.Port(), size, 0} {
+		packet = binary.BigEndian.AppendUint16(packet, field)
+	}
+	return binary.BigEndian.AppendUint32(packet, egressProbePayload)
+}
+
 // EgressUsage counts the connections from each VIP. It dumps conntrack, which takes seconds on a busy node.
 func (h *LastHop) EgressUsage(ranges map[netip.Addr]netstate.SourcePorts) (map[netip.Addr]netstate.EgressUsage, error) {
 	type path struct {
@@ -60,6 +98,9 @@ func (h *LastHop) EgressUsage(ranges map[netip.Addr]netstate.SourcePorts) (map[n
 	}
 	used := map[path]int{}
 	all := map[netip.Addr]netstate.EgressUsage{}
+	for vip := range ranges {
+		all[vip] = netstate.EgressUsage{Connections: map[netstate.EgressConnection]netstate.Present{}}
+	}
 	err := conntrack.Table{NetNS: h.NetNS}.Each(conntrack.Filter{SNAT: true}, func(f conntrack.Flow) {
 		vip := f.Client.Addr()
 		if !ranges[vip].Contains(f.Client.Port()) {
@@ -69,10 +110,8 @@ func (h *LastHop) EgressUsage(ranges map[netip.Addr]netstate.SourcePorts) (map[n
 		used[key]++
 		usage := all[vip]
 		usage.Busiest = max(usage.Busiest, used[key])
-		if key.protocol == netstate.TCP && !f.Replied && !f.Closed {
-			usage.Unanswered++
-		} else if key.protocol == netstate.TCP {
-			usage.Answered++
+		if f.Protocol == netstate.TCP {
+			usage.Connections[netstate.EgressConnection{Server: f.Server, Port: f.Client.Port(), Answered: f.Replied}] = netstate.Present{}
 		}
 		all[vip] = usage
 	})

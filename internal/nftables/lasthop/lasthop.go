@@ -27,7 +27,7 @@ type LastHop struct {
 	NetNS int
 	// Timeout limits each exchange with the kernel.
 	Timeout time.Duration
-	// Changed, if set, asks for another Set, because the diverted flows have changed.
+	// Changed, if set, asks for another Set, because the results of Flows have changed.
 	Changed wakeup.Signal
 
 	mu sync.Mutex

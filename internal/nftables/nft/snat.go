@@ -62,12 +62,16 @@ func ParsePortsElement(e nftables.SetElement) (netip.Addr, netstate.SourcePorts)
 	return addr, netstate.SourcePorts{First: binary.BigEndian.Uint16(e.Key[port:]), Last: binary.BigEndian.Uint16(e.KeyEnd[port:])}
 }
 
-// ClosedTimeout returns a "ct timeout" object, with which conntrack forgets a closed TCP connection after some time.
-// The other states get the kernel's default timeouts.
-func ClosedTimeout(table *nftables.Table, name string, after time.Duration) *nftables.NamedObj {
+// ShortTimeouts returns a "ct timeout" object, with which conntrack forgets closed and unanswered TCP connections after
+// some time. The other states get the kernel's default timeouts.
+func ShortTimeouts(table *nftables.Table, name string, closed, unanswered time.Duration) *nftables.NamedObj {
 	const fiveDays = 5 * 24 * 60 * 60 // The library's default is 12 hours.
-	seconds := uint32(after.Seconds())
-	policy := expr.CtStatePolicyTimeout{expr.CtStateTCPESTABLISHED: fiveDays, expr.CtStateTCPTIMEWAIT: seconds, expr.CtStateTCPCLOSE: seconds}
+	policy := expr.CtStatePolicyTimeout{
+		expr.CtStateTCPSYNSENT:     uint32(unanswered.Seconds()),
+		expr.CtStateTCPESTABLISHED: fiveDays,
+		expr.CtStateTCPTIMEWAIT:    uint32(closed.Seconds()),
+		expr.CtStateTCPCLOSE:       uint32(closed.Seconds()),
+	}
 	return &nftables.NamedObj{
 		Table: table, Name: name, Type: nftables.ObjTypeCtTimeout,
 		Obj: &expr.CtTimeout{L3Proto: unix.NFPROTO_IPV4, L4Proto: unix.IPPROTO_TCP, Policy: policy}, // The kernel ignores the family.
@@ -79,11 +83,11 @@ func SetTimeout(timeout *nftables.NamedObj) Expr {
 	return Expr{&expr.Objref{Type: int(timeout.Type), Name: timeout.Name}}
 }
 
-// HasTimeouts reports whether the kernel supports both ClosedTimeout and OverBurst.
+// HasTimeouts reports whether the kernel supports both ShortTimeouts and OverBurst.
 func (n Namespace) HasTimeouts() (bool, error) {
 	timeouts := probe{queue: func(conn *nftables.Conn) error {
 		return inProbeTable(conn, nftables.TableFamilyINet, func(table *nftables.Table) error {
-			conn.AddObj(ClosedTimeout(table, "probe", time.Second))
+			conn.AddObj(ShortTimeouts(table, "probe", time.Second, time.Second))
 			return nil
 		})
 	}}

@@ -63,6 +63,7 @@ func (n Node) Resolve(runtime Runtime) Resolved {
 	}
 	r := Resolved{Rules: n.Rules}
 	r.Rules.Pods = map[netip.Addr]netip.Addr{}
+	r.Rules.Finishing = map[netip.Addr]netip.Addr{}
 	pods := slices.DeleteFunc(slices.Clone(n.pods), func(pod plan.Pod) bool { return pod.Finished || pod.HostNetwork })
 	holders := map[netip.Addr]int{}
 	for i := range pods {
@@ -78,11 +79,8 @@ func (n Node) Resolve(runtime Runtime) Resolved {
 		if len(n.vips[pod.UID]) > 0 && len(addresses) == 0 && !pod.Terminating {
 			r.Awaited = append(r.Awaited, pod.UID)
 		}
-		for _, vip := range n.vips[pod.UID] {
-			if addr := ofFamily(addresses, vip); n.Rules.PodNetworks.Contains(addr) {
-				r.Rules.Pods[addr] = vip
-			}
-		}
+		n.assign(r.Rules.Pods, addresses, n.vips[pod.UID])
+		n.assign(r.Rules.Finishing, addresses, n.finishing[pod.UID])
 	}
 	if runtime.Current {
 		for _, s := range runtime.Sandboxes {
@@ -92,4 +90,13 @@ func (n Node) Resolve(runtime Runtime) Resolved {
 	slices.SortFunc(r.Rules.Known, netip.Addr.Compare)
 	r.Rules.Known = slices.Compact(r.Rules.Known)
 	return r
+}
+
+// assign maps a pod's addresses to the VIPs of their families.
+func (n Node) assign(to map[netip.Addr]netip.Addr, addresses, vips []netip.Addr) {
+	for _, vip := range vips {
+		if addr := ofFamily(addresses, vip); n.Rules.PodNetworks.Contains(addr) {
+			to[addr] = vip
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package egress
 
 import (
+	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -23,6 +24,8 @@ type Report struct {
 	Stored, Next *v1alpha1.EgressStatus
 	// Problems has one entry for the VirtualServer, or one for each node whose pods cannot use egress.
 	Problems []*admission.Denial
+	// Notes describe the connections without the VIP on nodes that have no problem.
+	Notes []string
 	// Probes has the check of each node with selected pods.
 	Probes map[string]health.Probe
 }
@@ -56,8 +59,8 @@ func (g *Grant) allocate(s *plan.Snapshot) *v1alpha1.EgressStatus {
 	}
 	var reported []v1alpha1.EgressRange
 	for _, name := range slices.Sorted(maps.Keys(s.Nodes)) {
-		if ports := s.Nodes[name].Egress[g.Name].Ports; fromAPI(ports).Len() > 0 {
-			reported = append(reported, v1alpha1.EgressRange{Node: name, Ports: ports})
+		if ports := reservedBy(s.Nodes[name].Egress[g.Name]); ports.Len() > 0 {
+			reported = append(reported, v1alpha1.EgressRange{Node: name, Ports: toAPI(ports)})
 		}
 	}
 	next := &v1alpha1.EgressStatus{Ranges: g.layout.allocate(g.status().Ranges, reported, sets.List(needy))}
@@ -90,12 +93,13 @@ func (g *Grant) addReturns(s *plan.Snapshot, desired *plan.Desired, report *Repo
 	for _, pod := range g.selected(s.Pods) {
 		podsOn[pod.Node] = append(podsOn[pod.Node], pod)
 	}
+	remedy := rangeRemedy(report.Next.Ranges, s.Nodes, podsOn)
 	report.Probes = map[string]health.Probe{}
 	for _, name := range slices.Sorted(maps.Keys(podsOn)) {
 		agent, allocated := s.Nodes[name].Egress[g.Name], portsOf(report.Next.Ranges, name)
-		problem := g.checkNode(podsOn[name], allocated, agent)
+		problem := g.checkNode(podsOn[name], allocated, agent, remedy)
 		// A node would route the replies for any other ports back to the VIP.
-		ports := allocated.Intersect(fromAPI(agent.Ports))
+		ports := g.layout.reserve(allocated).Intersect(reservedBy(agent))
 		route := g.routeTo(s.Key.Addr, nodes[name])
 		switch {
 		case ports.Len() == 0 || route.Tunneled:
@@ -103,19 +107,43 @@ func (g *Grant) addReturns(s *plan.Snapshot, desired *plan.Desired, report *Repo
 			problem = admission.Deny(v1alpha1.ReasonNotAdjacent, "%s", rivals.Problem(name, route))
 		default:
 			desired.Nodes[route.Delivery] = route.Addr
-			desired.Egress = append(desired.Egress, netstate.EgressReturn{VIP: s.Key.Addr, Ports: ports, Delivery: route.Delivery})
+			for _, part := range g.layout.split(ports) {
+				desired.Egress = append(desired.Egress, netstate.EgressReturn{VIP: s.Key.Addr, Ports: part, Delivery: route.Delivery})
+			}
 			report.Probes[name] = desired.DeliveryProbe(route.Delivery)
 		}
-		if len(podsOn[name]) == 0 {
+		switch {
+		case len(podsOn[name]) == 0:
 			delete(report.Probes, name)
-		} else if problem != nil {
+		case problem != nil:
 			report.Problems = append(report.Problems, admission.Deny(problem.Reason, "node %s: %s", name, problem.Message))
+		case agent.Message != "":
+			report.Notes = append(report.Notes, agent.Message)
 		}
 	}
 }
 
-// checkNode returns why the selected pods of a node cannot use egress, or nil.
-func (g *Grant) checkNode(pods []plan.Pod, allocated netstate.SourcePorts, agent v1alpha1.NodeEgress) *admission.Denial {
+// rangeRemedy says how to free a range. A node that is not Ready may still have connections, so only an administrator
+// can take its range away.
+func rangeRemedy(ranges []v1alpha1.EgressRange, nodes map[string]plan.Node, podsOn map[string][]plan.Pod) string {
+	remedy := "lower portsPerNode, or use fewer nodes"
+	for _, r := range ranges {
+		node := nodes[r.Node]
+		switch {
+		case len(node.Egress) == 0:
+		case node.ReadySince.IsZero():
+			return fmt.Sprintf("node %s has one and is not Ready; if it is powered off, run kubectl delete realservernode %[1]s, "+
+				"and delete its pods by force", r.Node)
+		case len(podsOn[r.Node]) == 0:
+			remedy = fmt.Sprintf("node %s keeps one until its agent reports the end of its last connection; delete its former pods, "+
+				"or lower portsPerNode", r.Node)
+		}
+	}
+	return remedy
+}
+
+// checkNode returns why the selected pods of a node cannot use egress, or nil. remedy is for a missing range.
+func (g *Grant) checkNode(pods []plan.Pod, allocated netstate.SourcePorts, agent v1alpha1.NodeEgress, remedy string) *admission.Denial {
 	current := agent.ObservedGeneration >= g.VirtualServer.Generation && fromAPI(agent.Ports) == allocated
 	for _, pod := range pods {
 		// The gate covers a pod without an address, so a rollout does not change the condition.
@@ -123,8 +151,8 @@ func (g *Grant) checkNode(pods []plan.Pod, allocated netstate.SourcePorts, agent
 		switch {
 		case allocated.Len() == 0 && !pod.HostNetwork:
 			return admission.Deny(v1alpha1.ReasonNoPortRange,
-				"pod %s cannot connect, because all %d ranges of %d source ports are in use; lower portsPerNode, or use fewer nodes",
-				pod.Name.Name, len(g.layout.blocks()), g.layout.size)
+				"pod %s cannot connect, because all %d ranges of %d source ports are in use; %s",
+				pod.Name.Name, len(g.layout.blocks()), g.layout.size, remedy)
 		case agent.Reason != "":
 			return &admission.Denial{Reason: agent.Reason, Message: agent.Message}
 		case !current || missing:

@@ -8,6 +8,7 @@ package egress
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -40,6 +41,9 @@ type Grant struct {
 	podNetworks iprange.Ranges
 	layout      layout
 	topology    topology.Topology
+	// pool and namespaceLabels are those that have allowed it.
+	pool            *v1alpha1.DirectorPool
+	namespaceLabels map[string]string
 }
 
 // Selector returns the selector of a VirtualServer's egress, or nil.
@@ -65,6 +69,8 @@ func Grants(s *plan.Snapshot) (grants []Grant) {
 		accepted = append(accepted, vs)
 		if obj.Spec.Egress != nil {
 			g := Grant{Name: vs.Name, VirtualServer: obj, vips: admission.EgressAddresses(obj), topology: s.Topology()}
+			g.pool = s.Pool
+			g.namespaceLabels = s.NamespaceLabels[obj.Namespace]
 			g.Denial = cmp.Or(g.parse(s.Pool), g.checkAddresses(s.Pool, admitter), g.checkSupport(s.Pool, vs), g.checkOlder(grants))
 			grants = append(grants, g)
 		}
@@ -85,7 +91,7 @@ func servedPorts(servers []*parsed.VirtualServer, vips []netip.Addr) (served []n
 			served = append(served, netstate.SourcePorts{First: p.Number, Last: p.Range().Last})
 		}
 	}
-	slices.SortFunc(served, func(a, b netstate.SourcePorts) int { return cmp.Compare(a.First, b.First) })
+	slices.SortFunc(served, byFirstPort)
 	return served
 }
 
@@ -162,6 +168,14 @@ func (g *Grant) checkOlder(older []Grant) *admission.Denial {
 		}
 	}
 	return nil
+}
+
+// EditedIn reports whether a later snapshot has an edit of the grant's pool, or of its namespace's labels.
+func (g *Grant) EditedIn(s plan.Snapshot) bool {
+	poolEdited := s.Pool != nil && s.Pool.Name == g.pool.Name && s.Pool.Generation != g.pool.Generation
+	current := s.NamespaceLabels[g.Name.Namespace]
+	relabeled := len(current) > 0 && !maps.Equal(current, g.namespaceLabels)
+	return poolEdited || relabeled
 }
 
 // Selects reports whether a pod is selected, from its binding to a node until its exit.

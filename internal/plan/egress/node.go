@@ -28,6 +28,8 @@ type View struct {
 	Obstacle func(vs *v1alpha1.VirtualServer, vip netip.Addr) string
 	// Mark returns the netstate.EgressSource.Mark for one of Addresses.
 	Mark func(own netip.Addr) uint32
+	// Connections describes those of a pod's address. It may be nil.
+	Connections func(pod netip.Addr) netstate.PodConnections
 }
 
 // Node is the egress of one node, without the addresses of its pods.
@@ -37,27 +39,32 @@ type Node struct {
 	// Owners maps each VIP to its VirtualServer.
 	Owners  map[netip.Addr]types.NamespacedName
 	Reports map[types.NamespacedName]v1alpha1.NodeEgress
+	// ProbeVia returns the active directors of a VIP while the node is a standby. The caller may set it.
+	ProbeVia func(vip netip.Addr) []netip.Addr
 
 	pods []plan.Pod
-	// vips has the VIPs of each selected pod.
-	vips map[types.UID][]netip.Addr
+	// vips has the VIPs of each selected pod, and finishing those of each pod that is no longer selected.
+	vips, finishing map[types.UID][]netip.Addr
 }
 
 // ForNode plans a node. The grants must have no Denial. If they compete for a pod or a VIP, the first wins.
 func ForNode(grants []Grant, view View) Node {
 	n := Node{
-		Rules:   netstate.Egress{Sources: map[netip.Addr]netstate.EgressSource{}},
-		Owners:  map[netip.Addr]types.NamespacedName{},
-		Reports: map[types.NamespacedName]v1alpha1.NodeEgress{},
-		pods:    view.Pods,
-		vips:    map[types.UID][]netip.Addr{},
+		Rules:     netstate.Egress{Sources: map[netip.Addr]netstate.EgressSource{}},
+		Owners:    map[netip.Addr]types.NamespacedName{},
+		Reports:   map[types.NamespacedName]v1alpha1.NodeEgress{},
+		pods:      view.Pods,
+		vips:      map[types.UID][]netip.Addr{},
+		finishing: map[types.UID][]netip.Addr{},
 	}
 	for i := range grants {
 		g := &grants[i]
-		if !slices.ContainsFunc(view.Pods, g.Selects) {
+		finishing := g.finishingPods(&view)
+		if len(finishing) == 0 && !slices.ContainsFunc(view.Pods, g.Selects) {
 			continue
 		}
 		report := v1alpha1.NodeEgress{VirtualServer: g.Name.String(), ObservedGeneration: g.VirtualServer.Generation}
+		report.FinishingPods = finishing
 		var problem *admission.Denial
 		for _, vip := range g.vips {
 			problem = cmp.Or(problem, n.add(g, vip, &view, &report))
@@ -66,8 +73,12 @@ func ForNode(grants []Grant, view View) Node {
 			report.Reason, report.Message = problem.Reason, problem.Message
 		}
 		report.Pods = slices.Compact(slices.Sorted(slices.Values(report.Pods)))
+		if report.Ports == (v1alpha1.EgressPorts{}) {
+			report.FinishingPods = nil // Their connections have ended with the range.
+		}
 		n.Reports[g.Name] = report
 	}
+	n.addNotes(&view)
 	return n
 }
 
@@ -90,15 +101,23 @@ func (n *Node) add(g *Grant, vip netip.Addr, view *View, report *v1alpha1.NodeEg
 		n.Owners[vip] = g.Name
 		report.Pods = append(report.Pods, string(pod.UID))
 	}
+	for _, uid := range report.FinishingPods {
+		n.finishing[types.UID(uid)] = append(n.finishing[types.UID(uid)], vip)
+		n.Owners[vip] = g.Name
+	}
 	if _, used := n.Owners[vip]; !used {
 		return problem
 	}
 	source := netstate.EgressSource{Except: g.except(vip)}
 	if route := g.routeTo(vip, topology.Node{Addresses: view.Addresses}); route.Tunneled && g.knowsNetworks(view) {
-		problem = unsupported("directors cannot return replies for %s to a node outside their network; run pod %s on another node",
-			vip, pods[0].Name.Name)
+		problem = unsupported("directors cannot return replies for %s to a node outside their network; run %s on another node",
+			vip, nameFirst(pods))
 	} else {
-		source.Ports = g.ownPorts(view)
+		own := g.ownPorts(view)
+		reserved := g.layout.reserve(own)
+		source.Ports = g.layout.cut(own) // A new port does not wait for the status.
+		source.Former = g.layout.without(source.Ports).split(reserved)
+		report.ReservedPorts = toAPI(reserved)
 		source.Served = g.served(vip, view.Endpoints)
 		source.Mark = view.Mark(route.Addr)
 		report.Ports = toAPI(source.Ports)
@@ -110,6 +129,13 @@ func (n *Node) add(g *Grant, vip netip.Addr, view *View, report *v1alpha1.NodeEg
 		}
 	}
 	return problem
+}
+
+func nameFirst(pods []plan.Pod) string {
+	if len(pods) == 0 {
+		return "the pods"
+	}
+	return "pod " + pods[0].Name.Name
 }
 
 // knowsNetworks is false while the agent starts, or while Directors are missing. Neither must end connections.
@@ -144,14 +170,14 @@ func ofFamily(addresses []netip.Addr, like netip.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-// ownPorts cuts the node's range itself, so that a new port does not wait for the status.
+// ownPorts returns the node's range as the directors have allocated it.
 func (g *Grant) ownPorts(view *View) netstate.SourcePorts {
 	ranges := g.status().Ranges
 	ports, held := portsOf(ranges, view.Name), fromAPI(view.Held[g.Name].Ports)
 	if ports.Len() == 0 && !overlaps(ranges, held) {
 		ports = held
 	}
-	return g.layout.cut(ports)
+	return ports
 }
 
 // served returns the UDP ports of the only pod, if it is on this node.

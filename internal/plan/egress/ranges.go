@@ -31,12 +31,15 @@ func toAPI(p netstate.SourcePorts) v1alpha1.EgressPorts {
 	return v1alpha1.EgressPorts{First: int32(p.First), Last: int32(p.Last)}
 }
 
-// cut returns the longest part of a range that has no served port.
-func (l layout) cut(ports netstate.SourcePorts) (longest netstate.SourcePorts) {
+// split returns the parts of a range between the served ports.
+func (l layout) split(ports netstate.SourcePorts) (parts []netstate.SourcePorts) {
+	if ports.Len() == 0 {
+		return nil
+	}
 	next := int(ports.First)
 	endBefore := func(port int) {
-		if port-next > longest.Len() {
-			longest = netstate.SourcePorts{First: uint16(next), Last: uint16(port - 1)}
+		if port > next {
+			parts = append(parts, netstate.SourcePorts{First: uint16(next), Last: uint16(port - 1)})
 		}
 	}
 	for _, served := range l.served {
@@ -46,15 +49,53 @@ func (l layout) cut(ports netstate.SourcePorts) (longest netstate.SourcePorts) {
 		}
 	}
 	endBefore(int(ports.Last) + 1)
+	return parts
+}
+
+// without returns a layout whose split also omits some ports.
+func (l layout) without(ports netstate.SourcePorts) layout {
+	l.served = append(slices.Clone(l.served), ports)
+	slices.SortFunc(l.served, byFirstPort)
+	return l
+}
+
+func byFirstPort(a, b netstate.SourcePorts) int { return cmp.Compare(a.First, b.First) }
+
+// cut returns the longest part of a range that has no served port.
+func (l layout) cut(ports netstate.SourcePorts) (longest netstate.SourcePorts) {
+	for _, part := range l.split(ports) {
+		if part.Len() > longest.Len() {
+			longest = part
+		}
+	}
 	return longest
+}
+
+// reserve returns the block of a range, whose other ports older connections may use. A range that stems from another
+// portsPerNode may lie in no block, and then reserves only itself.
+func (l layout) reserve(ports netstate.SourcePorts) netstate.SourcePorts {
+	number := (int(ports.First) - firstPort) / l.size
+	if ports.Len() == 0 || number >= allPorts/l.size || !l.block(number).Contains(ports.Last) {
+		return ports
+	}
+	return l.block(number)
+}
+
+func (l layout) block(number int) netstate.SourcePorts {
+	first := firstPort + number*l.size
+	return netstate.SourcePorts{First: uint16(first), Last: uint16(first + l.size - 1)}
+}
+
+// reservedBy returns the ports that an agent's connections may use. Version 0.6.0 reports only Ports.
+func reservedBy(agent v1alpha1.NodeEgress) netstate.SourcePorts {
+	return fromAPI(cmp.Or(agent.ReservedPorts, agent.Ports))
 }
 
 // blocks returns the ports of each block by number. It omits those of which served ports leave less than a quarter.
 func (l layout) blocks() map[int]netstate.SourcePorts {
 	blocks := map[int]netstate.SourcePorts{}
 	for number := range allPorts / l.size {
-		first := firstPort + number*l.size
-		if ports := l.cut(netstate.SourcePorts{First: uint16(first), Last: uint16(first + l.size - 1)}); 4*ports.Len() >= l.size {
+		if ports := l.cut(l.block(number)); 4*ports.Len() >= l.size {
 			blocks[number] = ports
 		}
 	}

@@ -25,7 +25,10 @@ type Endpoint struct {
 
 // Usable reports whether kube-proxy can use the endpoint. Without a ready one, it uses those that are terminating but
 // still serving (KEP-1669).
-func (e Endpoint) Usable() bool { return e.Ready || e.Serving && e.Terminating }
+func (e Endpoint) Usable() bool {
+	finishing := e.Serving && e.Terminating
+	return e.Ready || finishing
+}
 
 // Port is a port of an EndpointSlice.
 type Port struct {

@@ -35,7 +35,7 @@ type Ranges = map[netip.Addr]netstate.SourcePorts
 
 // Kernel is implemented by lasthop.LastHop.
 type Kernel interface {
-	ProbeEgress(context.Context, Ranges) (returned map[netip.Addr]bool, _ error)
+	ProbeEgress(_ context.Context, _ Ranges, via func(vip netip.Addr) []netip.Addr) (returned map[netip.Addr]bool, _ error)
 	EgressUsage(Ranges) (map[netip.Addr]netstate.EgressUsage, error)
 }
 
@@ -44,11 +44,10 @@ type path struct {
 	owner types.NamespacedName
 	ports netstate.SourcePorts
 	// proven means that a probe has returned, and misses counts the lost ones since.
-	proven bool
-	misses int
-	usage  netstate.EgressUsage
-	// silences counts the consecutive samples in which all TCP connections were unanswered.
-	silences int
+	proven  bool
+	misses  int
+	usage   netstate.EgressUsage
+	silence silence
 }
 
 func (p *path) problem(vip netip.Addr) (reason, message string) {
@@ -62,11 +61,8 @@ func (p *path) problem(vip netip.Addr) (reason, message string) {
 	case float64(p.usage.Busiest) >= exhaustedShare*float64(p.ports.Len()):
 		return v1alpha1.ReasonPortsExhausted, fmt.Sprintf(
 			"nearly all %d source ports of %s are in use for one server; raise portsPerNode, or reuse connections", p.ports.Len(), vip)
-	case p.silences >= 2:
-		return v1alpha1.ReasonNoReply, fmt.Sprintf(
-			"no recent TCP connection from %s was answered; check the servers, and that switches and firewalls accept this source", vip)
 	default:
-		return "", ""
+		return p.silence.problem(vip)
 	}
 }
 
@@ -80,6 +76,7 @@ type Monitor struct {
 
 	mu    sync.Mutex
 	paths map[netip.Addr]*path
+	via   func(vip netip.Addr) []netip.Addr
 }
 
 // NewMonitor returns a Monitor that calls changed when a result of Problem changes. changed must not block.
@@ -104,6 +101,7 @@ func (m *Monitor) SetPlan(plan egress.Node) {
 		}
 	}
 	m.paths = paths
+	m.via = plan.ProbeVia
 }
 
 // Problem returns why the egress of a VirtualServer is not known to work, or an empty reason.
@@ -111,8 +109,10 @@ func (m *Monitor) Problem(owner types.NamespacedName) (reason, message string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, vip := range slices.SortedFunc(maps.Keys(m.paths), netip.Addr.Compare) {
-		if p := m.paths[vip]; p.owner == owner && reason == "" {
-			reason, message = p.problem(vip)
+		p := m.paths[vip]
+		undecided := reason == "" || reason == v1alpha1.ReasonServersSilent
+		if next, text := p.problem(vip); p.owner == owner && undecided && next != "" {
+			reason, message = next, text
 		}
 	}
 	return reason, message
@@ -148,6 +148,16 @@ func (m *Monitor) ranges() Ranges {
 	return ranges
 }
 
+func (m *Monitor) directorsOf(vip netip.Addr) []netip.Addr {
+	m.mu.Lock()
+	via := m.via
+	m.mu.Unlock()
+	if via == nil {
+		return nil
+	}
+	return via(vip)
+}
+
 // record changes the paths that still have the tested ranges.
 func (m *Monitor) record(tested Ranges, change func(netip.Addr, *path)) {
 	m.mu.Lock()
@@ -167,7 +177,7 @@ func (m *Monitor) record(tested Ranges, change func(netip.Addr, *path)) {
 // probe reports whether all probes have returned.
 func (m *Monitor) probe(ctx context.Context) bool {
 	ranges := m.ranges()
-	returned, err := m.kernel.ProbeEgress(ctx, ranges)
+	returned, err := m.kernel.ProbeEgress(ctx, ranges, m.directorsOf)
 	if err != nil && ctx.Err() == nil {
 		m.log.Warn("Failed to probe egress", "error", err)
 	}
@@ -189,11 +199,8 @@ func (m *Monitor) sample() time.Duration {
 		return sampleInterval
 	}
 	m.record(ranges, func(vip netip.Addr, p *path) {
+		p.silence.record(p.usage, usage[vip])
 		p.usage = usage[vip]
-		p.silences++
-		if p.usage.Answered > 0 || p.usage.Unanswered == 0 {
-			p.silences = 0
-		}
 	})
 	return max(sampleInterval, samplePause*time.Since(start))
 }
@@ -204,10 +211,14 @@ func (m *Monitor) Test(ctx context.Context, vip netip.Addr) (telemetry.Egress, e
 	tested := Ranges{vip: m.ranges()[vip]}
 	m.record(tested, func(_ netip.Addr, p *path) {
 		result.Ports = telemetry.Usage{Used: int64(p.usage.Busiest), Limit: int64(p.ports.Len())}
-		result.Answered = p.usage.Answered
+		for c := range p.usage.Connections {
+			if c.Answered {
+				result.Answered++
+			}
+		}
 	})
 	for attempt := 0; attempt < 2 && result.Ports.Limit > 0 && !result.Returned; attempt++ {
-		returned, err := m.kernel.ProbeEgress(ctx, tested)
+		returned, err := m.kernel.ProbeEgress(ctx, tested, m.directorsOf)
 		if err != nil {
 			return result, err
 		}
@@ -221,12 +232,15 @@ var (
 	portsDesc  = prometheus.NewDesc("lvs_realserver_egress_ports", "Source ports of a VIP that this node has.", labelNames, nil)
 	usedDesc   = prometheus.NewDesc("lvs_realserver_egress_ports_used",
 		"Source ports in use for the busiest combination of protocol, server and port.", labelNames, nil)
+	lostDesc = prometheus.NewDesc("lvs_realserver_egress_replies_lost",
+		"Whether this node's probes of a VIP do not return, or many servers answer none of its connections.", labelNames, nil)
 )
 
 // Describe implements prometheus.Collector.
 func (m *Monitor) Describe(to chan<- *prometheus.Desc) {
 	to <- portsDesc
 	to <- usedDesc
+	to <- lostDesc
 }
 
 // Collect implements prometheus.Collector.
@@ -237,5 +251,10 @@ func (m *Monitor) Collect(to chan<- prometheus.Metric) {
 		labels := []string{p.owner.Namespace, p.owner.Name, vip.String()}
 		to <- prometheus.MustNewConstMetric(portsDesc, prometheus.GaugeValue, float64(p.ports.Len()), labels...)
 		to <- prometheus.MustNewConstMetric(usedDesc, prometheus.GaugeValue, float64(p.usage.Busiest), labels...)
+		lost := 0.0
+		if reason, _ := p.problem(vip); reason == v1alpha1.ReasonRepliesNotReturned || reason == v1alpha1.ReasonNoReply {
+			lost = 1
+		}
+		to <- prometheus.MustNewConstMetric(lostDesc, prometheus.GaugeValue, lost, labels...)
 	}
 }

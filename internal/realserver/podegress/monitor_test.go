@@ -15,11 +15,15 @@ import (
 )
 
 type fakeKernel struct {
-	lossy atomic.Bool
-	usage atomic.Pointer[netstate.EgressUsage]
+	lossy   atomic.Bool
+	usage   atomic.Pointer[traffic]
+	samples uint16
 }
 
-func (k *fakeKernel) ProbeEgress(context.Context, Ranges) (map[netip.Addr]bool, error) {
+// traffic has the number of servers in each sample. Only the old ones keep their connections from sample to sample.
+type traffic struct{ busiest, answering, silent, oldAnswering, oldSilent int }
+
+func (k *fakeKernel) ProbeEgress(context.Context, Ranges, func(netip.Addr) []netip.Addr) (map[netip.Addr]bool, error) {
 	if k.lossy.Load() {
 		return map[netip.Addr]bool{}, nil
 	}
@@ -27,7 +31,20 @@ func (k *fakeKernel) ProbeEgress(context.Context, Ranges) (map[netip.Addr]bool, 
 }
 
 func (k *fakeKernel) EgressUsage(Ranges) (map[netip.Addr]netstate.EgressUsage, error) {
-	return map[netip.Addr]netstate.EgressUsage{egresstest.VIP: *k.usage.Load()}, nil
+	now := k.usage.Load()
+	usage := netstate.EgressUsage{Busiest: now.busiest, Connections: map[netstate.EgressConnection]netstate.Present{}}
+	add := func(servers int, port uint16, answered bool) {
+		for i := range servers {
+			server := netip.AddrPortFrom(netip.AddrFrom4([4]byte{198, 51, 100, byte(i)}), 25)
+			usage.Connections[netstate.EgressConnection{Server: server, Port: port, Answered: answered}] = netstate.Present{}
+		}
+	}
+	k.samples++
+	add(now.answering, k.samples, true)
+	add(now.silent, k.samples, false)
+	add(now.oldAnswering, 0, true)
+	add(now.oldSilent, 0, false)
+	return map[netip.Addr]netstate.EgressUsage{egresstest.VIP: usage}, nil
 }
 
 func TestMonitor(t *testing.T) {
@@ -40,7 +57,7 @@ func TestMonitor(t *testing.T) {
 		before := v1alpha1.ReasonPending
 		for i, step := range []struct {
 			lossy bool
-			usage netstate.EgressUsage
+			usage traffic
 			lasts time.Duration
 			want  string
 		}{
@@ -48,9 +65,11 @@ func TestMonitor(t *testing.T) {
 			{lasts: time.Second},
 			{lossy: true, lasts: probeInterval + time.Second}, // A takeover.
 			{lossy: true, lasts: 5 * time.Second, want: v1alpha1.ReasonRepliesNotReturned},
-			{usage: netstate.EgressUsage{Busiest: 4000}, lasts: time.Minute, want: v1alpha1.ReasonPortsExhausted},
-			{usage: netstate.EgressUsage{Unanswered: 3}, lasts: time.Minute, want: v1alpha1.ReasonNoReply},
-			{usage: netstate.EgressUsage{Unanswered: 3, Answered: 1}, lasts: time.Minute},
+			{usage: traffic{busiest: 4000}, lasts: time.Minute, want: v1alpha1.ReasonPortsExhausted},
+			{usage: traffic{oldSilent: 1}, lasts: 2 * time.Minute},
+			{usage: traffic{silent: 1}, lasts: time.Minute, want: v1alpha1.ReasonServersSilent},
+			{usage: traffic{silent: 5, oldAnswering: 1}, lasts: time.Minute, want: v1alpha1.ReasonNoReply},
+			{usage: traffic{silent: 5, answering: 1}, lasts: time.Minute},
 		} {
 			kernel.lossy.Store(step.lossy)
 			kernel.usage.Store(&step.usage)

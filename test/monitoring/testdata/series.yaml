@@ -29,6 +29,7 @@ healthy:
   'lvs_metrics_omitted_ports{instance="a"}': '0x20'
   'lvs_metrics_read_failed{instance="a"}': '0x20'
   'lvs_realserver_egress_ports{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1"}': '4096x20'
+  'lvs_realserver_egress_replies_lost{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1"}': '0x20'
   'lvs_realserver_egress_ports_used{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1"}': '2800x20'
 # Each fault replaces or adds series. It must fire the alert of its name, and no other.
 faults:
@@ -81,6 +82,8 @@ faults:
     'lvs_realserver_tracked_connections{instance="a"}': '900x20'
   LVSEgressPortsExhausted:
     'lvs_realserver_egress_ports_used{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1"}': '3500x20'
+  LVSEgressRepliesLost:
+    'lvs_realserver_egress_replies_lost{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1"}': '1x20'
   LVSHashTableTooSmall:
     'lvs_director_ipvs_entries{instance="a"}': '20000x20'
   LVSRangeExhausted:

@@ -33,16 +33,28 @@ type flowCase struct {
 // cases are in order of precedence.
 var cases = []flowCase{
 	{
-		"from a VIP without egress", (*entry).usesForeignVIP, remove,
-		"the next pod with this address would inherit the VIP",
-	},
-	{
 		"from a port that the node has lost", (*entry).usesLostPort, remove,
 		"directors return the replies to another node",
 	},
 	{
+		"TCP of a pod that is no longer selected", (*entry).isFinishing, keep,
+		"the pod still has its address, and would not learn of the connection's end",
+	},
+	{
+		"from a VIP without egress", (*entry).usesForeignVIP, remove,
+		"the next pod with this address would inherit the VIP",
+	},
+	{
+		"a TCP attempt without the VIP", (*entry).isAttemptWithoutVIP, remove,
+		"retransmissions would keep a source that the server may drop",
+	},
+	{
 		"UDP with an outdated source", (*entry).hasOutdatedUDPSource, remove,
 		"a fixed port would never get the source that egress prescribes",
+	},
+	{
+		"UDP to the only pod from a rewritten port", (*entry).blocksServedPort, remove,
+		"it occupies the only source with which the pod may send to that client",
 	},
 	{
 		"returned by a director", (*entry).wasReturned, remove,

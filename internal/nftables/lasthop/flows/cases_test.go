@@ -129,3 +129,57 @@ func TestCasesOfEgress(t *testing.T) {
 		}
 	}
 }
+
+func TestCasesOfOldEgressFlows(t *testing.T) {
+	trunk := netip.MustParseAddrPort("198.51.100.1:5060")
+	hop := hopWith(netstate.Backends{Pods: backends(pod)})
+	hop.Egress = netstate.Egress{
+		Sources: map[netip.Addr]netstate.EgressSource{vip: {
+			Ports:  netstate.SourcePorts{First: 4096, Last: 6999},
+			Former: []netstate.SourcePorts{{First: 7001, Last: 8191}},
+			Served: []netstate.ServedPorts{{Pod: netstate.SourcePorts{First: 8000, Last: 8000}, VIP: netstate.SourcePorts{First: 514, Last: 514}}},
+		}},
+		Pods:      map[netip.Addr]netip.Addr{pod: vip},
+		Finishing: map[netip.Addr]netip.Addr{formerPod: vip},
+	}
+	outgoing := func(protocol netstate.Protocol, from netip.Addr, as string, replied bool) conntrack.Flow {
+		return conntrack.Flow{
+			Protocol: protocol, Source: netip.AddrPortFrom(from, 1), Destination: trunk, Client: netip.MustParseAddrPort(as), Server: trunk,
+			Replied: replied, Established: replied,
+		}
+	}
+	incoming := func(port uint16) conntrack.Flow {
+		f := flowTo(syslog, pod)
+		f.Source = trunk
+		f.Client = netip.AddrPortFrom(trunk.Addr(), port)
+		return f
+	}
+	for name, tc := range map[string]struct {
+		flow conntrack.Flow
+		want action
+	}{
+		"from the trunk":                  {incoming(5060), keep},
+		"from the trunk's rewritten port": {incoming(1024), remove},
+		"an attempt without the VIP":      {outgoing(netstate.TCP, pod, "192.0.2.31:1", false), remove},
+		"a connection without the VIP":    {outgoing(netstate.TCP, pod, "192.0.2.31:1", true), keep},
+		"TCP beyond a new port":           {outgoing(netstate.TCP, pod, "192.0.2.100:7001", true), keep},
+		"UDP beyond a new port":           {outgoing(netstate.UDP, pod, "192.0.2.100:7001", true), keep},
+		"TCP from a new port":             {outgoing(netstate.TCP, pod, "192.0.2.100:7000", true), remove},
+		"a finishing pod's connection":    {outgoing(netstate.TCP, formerPod, "192.0.2.100:5000", true), keep},
+		"a finishing pod's attempt":       {outgoing(netstate.TCP, formerPod, "192.0.2.100:5000", false), remove},
+		"a finishing pod's UDP":           {outgoing(netstate.UDP, formerPod, "192.0.2.100:5000", true), remove},
+	} {
+		table := &fakeTable{flows: []conntrack.Flow{tc.flow}}
+		r := NewReconciler(table, Inherited{}, func() {})
+		set(r, hop)
+		if got := action(len(table.flows) == 0); got != tc.want {
+			t.Errorf("%s: removed = %t, want %t", name, got, tc.want)
+		}
+		if got := r.ConnectionsOf(pod).WithoutVIP; (got == 1) != (name == "a connection without the VIP") {
+			t.Errorf("%s: the pod has %d connections without the VIP", name, got)
+		}
+		if got := r.ConnectionsOf(formerPod).Finished; got == (name == "a finishing pod's connection") {
+			t.Errorf("%s: the former pod has finished: %t", name, got)
+		}
+	}
+}

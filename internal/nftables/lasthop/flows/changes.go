@@ -1,6 +1,7 @@
 package flows
 
 import (
+	"maps"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -17,11 +18,12 @@ type filters []conntrack.Filter
 
 func (fs *filters) add(next conntrack.Filter) {
 	for i, f := range *fs {
-		sameEnd := f.Addr == next.Addr && f.From == next.From
+		sameEnd := f.Addr == next.Addr && f.From == next.From && f.Protocol == next.Protocol
+		nested := f.Covers(next) || next.Covers(f)
 		// Few flows of a node are translated, so one walk is cheaper than two.
 		bothTranslated := f.DNAT && next.DNAT
 		tooMany := len(*fs) >= maxFilters && f.Addr.Is4() == next.Addr.Is4()
-		if f.Covers(next) || next.Covers(f) || sameEnd && f.Protocol == next.Protocol || bothTranslated || tooMany {
+		if nested || sameEnd || bothTranslated || tooMany {
 			*fs = slices.Delete(*fs, i, i+1)
 			fs.add(f.Union(next))
 			return
@@ -39,7 +41,8 @@ func (fs *filters) addChanges(before, after *desired) {
 			filter.Port = key.Port
 		}
 		isUDP := key.Protocol == netstate.UDP
-		startsToTranslate := s.hasTargets() && (!old.hasTargets() || old.ports != s.ports)
+		wasTranslated := old.hasTargets() && old.ports == s.ports
+		startsToTranslate := s.hasTargets() && !wasTranslated
 		losesLastPod := len(old.pods) > 0 && len(s.pods) == 0
 		switch {
 		case isUDP && startsToTranslate:
@@ -70,12 +73,19 @@ func isSubset(part, whole []netip.Addr) bool {
 
 func (fs *filters) addEgressChanges(before, after netstate.Egress) {
 	sameInternal := slices.Equal(before.Internal, after.Internal)
-	for _, pods := range []map[netip.Addr]netip.Addr{before.Pods, after.Pods} {
-		for pod, vip := range pods {
-			sameSource := before.Pods[pod] == after.Pods[pod] && reflect.DeepEqual(before.Sources[vip], after.Sources[vip])
-			if !sameSource || !sameInternal {
-				fs.add(conntrack.Filter{Addr: pod, From: true})
-			}
+	sameSource := func(vip netip.Addr) bool { return reflect.DeepEqual(before.Sources[vip], after.Sources[vip]) }
+	for _, pod := range slices.Concat(podsOf(before), podsOf(after)) {
+		role := roleOf(after, pod)
+		sameRules := sameInternal && sameSource(role.selected) && sameSource(role.finishing)
+		if role != roleOf(before, pod) || !sameRules {
+			fs.add(flowsFrom(pod))
+		}
+	}
+	// These come second, because a client's flow would collide with the pod's outdated one again.
+	for vip, source := range after.Sources {
+		unchanged := sameSource(vip) && maps.Equal(before.Pods, after.Pods)
+		if len(source.Served) > 0 && !unchanged {
+			fs.add(conntrack.Filter{Addr: vip, Protocol: netstate.UDP, DNAT: true})
 		}
 	}
 }

@@ -74,6 +74,7 @@ func (d *desired) serviceAt(protocol netstate.Protocol, at netip.AddrPort) servi
 
 func includes(backends []netstate.Backend, server netip.AddrPort) bool {
 	return slices.ContainsFunc(backends, func(b netstate.Backend) bool {
-		return b.Addr == server.Addr() && (b.Port == 0 || b.Port == server.Port())
+		hasPort := b.Port == 0 || b.Port == server.Port()
+		return b.Addr == server.Addr() && hasPort
 	})
 }

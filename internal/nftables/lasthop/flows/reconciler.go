@@ -44,6 +44,7 @@ type Reconciler struct {
 	// usedPods are those to which this process or its predecessor may have forwarded. It is nil before the first Expect.
 	usedPods   map[netip.Addr]bool
 	diversions diversions
+	pods       podConnections
 	// expected are the flows to read once the rules have changed, and due those to read now.
 	expected, due filters
 	running       bool
@@ -52,9 +53,10 @@ type Reconciler struct {
 	elapsed       time.Duration
 }
 
-// NewReconciler returns a Reconciler that calls changed when the result of Diverted may have changed. changed must not block.
+// NewReconciler returns a Reconciler that calls changed when a result of Diverted or ConnectionsOf has changed. changed
+// must not block.
 func NewReconciler(table Table, from Inherited, changed func()) *Reconciler {
-	r := &Reconciler{table: table, changed: changed, diversions: diversions{}, auditAt: time.Now()}
+	r := &Reconciler{table: table, changed: changed, diversions: diversions{}, pods: podConnections{}, auditAt: time.Now()}
 	r.desired = &desired{inherited: from.VIPs, sources: map[netip.Addr]bool{}}
 	maps.Copy(r.desired.sources, from.Sources)
 	for _, port := range from.Ports {
@@ -86,6 +88,7 @@ func (r *Reconciler) Expect(hop netstate.LastHop, rewritten bool) (retained map[
 	if rewritten {
 		r.expected.addAudit(next)
 	}
+	r.pods.dropOutdated(next.egress)
 	r.desired = next
 	return retained
 }
@@ -154,20 +157,27 @@ func (r *Reconciler) run(audit bool) {
 	r.running = false
 }
 
-// clean deletes the stale flows that a filter selects, and records the diverted ones. The caller holds r.mu.
+// clean deletes the stale flows that a filter selects, and records the others. The caller holds r.mu.
 func (r *Reconciler) clean(filter conntrack.Filter) error {
-	found := diversions{}
+	diverted, pods := diversions{}, coveredBy(filter, r.desired.egress)
 	err := r.delete(filter, func(f conntrack.Flow) bool {
-		stale := r.desired.classify(f, false).action == remove
-		if !stale && r.desired.wasDiverted(f) {
-			found.add(f)
+		if r.desired.classify(f, false).action == remove {
+			return true
 		}
-		return stale
+		if r.desired.wasDiverted(f) {
+			diverted.add(f)
+		}
+		pods.add(r.desired, f)
+		return false
 	})
-	if err == nil && r.diversions.replace(filter, found) {
+	if err != nil {
+		return err
+	}
+	podsChanged := r.pods.update(pods)
+	if r.diversions.replace(filter, diverted) || podsChanged {
 		r.changed()
 	}
-	return err
+	return nil
 }
 
 // delete releases r.mu, except while it calls match.

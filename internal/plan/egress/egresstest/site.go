@@ -55,10 +55,15 @@ func Snapshot(pods ...plan.Pod) *plan.Snapshot {
 // Plan returns the plan of Node's agent.
 func Plan(s *plan.Snapshot) egress.Node {
 	grants := slices.DeleteFunc(egress.Grants(s), func(g egress.Grant) bool { return g.Denial != nil })
-	return egress.ForNode(grants, egress.View{
+	return egress.ForNode(grants, View(s))
+}
+
+// View returns what Node's agent knows.
+func View(s *plan.Snapshot) egress.View {
+	return egress.View{
 		Name: Node, Addresses: s.Nodes[Node].Addresses, Held: s.Nodes[Node].Egress,
 		Pods:     slices.DeleteFunc(slices.Clone(s.Pods), func(pod plan.Pod) bool { return pod.Node != Node }),
 		Obstacle: func(*v1alpha1.VirtualServer, netip.Addr) string { return "" },
 		Mark:     func(netip.Addr) uint32 { return 0 },
-	})
+	}
 }
