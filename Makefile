@@ -279,7 +279,7 @@ bench-connections: ## Measure memory, sync, a takeover, a scrape and a pod chang
 	$(RIG) -timeout 60m -v -run TestManyConnections ./test/rig -args -all -virtual-time -entries 1000000
 
 .PHONY: bench-takeover-native
-bench-takeover-native: ## Time takeovers beside keepalived's, without emulation (30 minutes). CUTS=20 shortens that. RUN=Settings, Conditions, ManyVIPs or False selects a table.
+bench-takeover-native: ## Time takeovers beside keepalived's, without emulation (30 minutes). CUTS=20 shortens that. RUN=Settings, Conditions, ManyVIPs or False selects a table; Versions compares with BASELINE.
 	@$(call checkout,$(or $(BASELINE),08f17e4d))
 	@$(NATIVE) -run 'TestBenchTakeover($(RUN))' $(NATIVE_BENCH) -baseline $(abspath out/baseline) $(if $(CUTS),-cuts $(CUTS))
 

@@ -84,6 +84,19 @@ func TestBenchTakeoverSettings(t *testing.T) {
 	results.publish(t, "takeover-settings", "bench-takeover")
 }
 
+// TestBenchTakeoverVersions shows whether a change has slowed the usual takeover. The manual does not publish it.
+func TestBenchTakeoverVersions(t *testing.T) {
+	rigtest.Long(t)
+	var layouts []layout
+	for _, v := range versions() {
+		layouts = append(layouts, layout{version: v})
+	}
+	for l, times := range cutInTurn(t, newSegments(t, slices.Repeat(layouts, 4)...), *cuts/4, 3*time.Second) {
+		slices.Sort(times)
+		t.Logf("%sdirector: the median of %d takeovers is %s, and the maximum %s", l.version, len(times), times[len(times)/2], slices.Max(times))
+	}
+}
+
 // growUnderScrapes adds VIPs, and returns the longest time for which the standby heard nothing from the active director.
 func (s *segment) growUnderScrapes(t *testing.T, vips int) time.Duration {
 	t.Helper()
