@@ -118,9 +118,7 @@ func (f *Forwarder) planEgress(
 		return egress.Node{}
 	}
 	view := egress.View{Name: in.node, Pods: in.planPods, Endpoints: next.Endpoints, Held: e.held(in), Connections: e.Connections}
-	for _, prefix := range in.addresses {
-		view.Addresses = append(view.Addresses, prefix.Addr())
-	}
+	view.Addresses = in.ownAddresses()
 	view.Mark = func(own netip.Addr) uint32 { return f.markFor(hop, own) }
 	view.Obstacle = func(vs *v1alpha1.VirtualServer, vip netip.Addr) string {
 		f.monitors.cilium.poll(ctx, f.Live, f.Now())

@@ -178,6 +178,7 @@ func (f *Forwarder) addFormerPods(
 	ctx context.Context, cache client.Reader, in *inputs, next nodeplan.Plan, hop *netstate.LastHop,
 ) (err error) {
 	hop.Vacated = f.former.vacancies.update(in, next, f.Now())
+	hop.Own = in.ownAddresses()
 	var diverted []netstate.ServiceKey
 	if f.Diverted != nil {
 		diverted = f.Diverted()
@@ -192,9 +193,7 @@ func (f *Forwarder) plan(in *inputs) nodeplan.Plan {
 		Answer:         func(probe health.Probe) health.Feedback { return f.Health.Report(probe).Feedback },
 		InServiceSince: f.last.applied.InServiceSince, Now: f.Now(), Remote: in.remote, TracksReplies: f.TracksReplies, Ejected: f.Ejected,
 	}
-	for _, prefix := range in.addresses {
-		observed.Addresses = append(observed.Addresses, prefix.Addr())
-	}
+	observed.Addresses = in.ownAddresses()
 	all := nodeplan.New()
 	for _, s := range in.snapshots {
 		all.Add(plan.ForNode(s, observed))

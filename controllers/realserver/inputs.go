@@ -113,6 +113,13 @@ func (in *inputs) services() map[types.NamespacedName]struct{} {
 	return services
 }
 
+func (in *inputs) ownAddresses() (own []netip.Addr) {
+	for _, prefix := range in.addresses {
+		own = append(own, prefix.Addr())
+	}
+	return own
+}
+
 func (in *inputs) localNamespaces() map[string]bool {
 	namespaces := map[string]bool{}
 	for _, pod := range in.planPods {

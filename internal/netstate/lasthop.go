@@ -35,6 +35,8 @@ type LastHop struct {
 	// Remote has the UDP endpoints of other nodes that may keep their flows, by VIP. It has a key for each existing VIP that
 	// is delivered or has diverted flows. Equal ignores it too.
 	Remote map[netip.Addr][]Endpoints
+	// Own are the node's addresses. Equal ignores them.
+	Own []netip.Addr
 	// Retained are the single ports without a local pod for which local clients still have diverted flows. The table's
 	// writer finds them in conntrack.
 	Retained map[ServiceKey]Present

@@ -18,8 +18,8 @@ import (
 // The start time is remembered as long as the destination is in the kernel, so that a failed
 // removal does not restart the timeout.
 //
-// With a netstate.Ordered scheduler even an idle destination stays for the full timeout, so that
-// all directors keep the same hash table.
+// With a netstate.Ordered scheduler even an idle destination stays until its pods are gone or the
+// timeout expires, so that all directors keep the same hash table.
 func (e *evaluation) drain() {
 	e.recordPods()
 	for key := range e.have.Destinations {
@@ -51,6 +51,14 @@ func (e *evaluation) recordPods() {
 			key = delivered.Node(key)
 		}
 		e.later.Pods[key] = append(e.later.Pods[key], pod)
+	}
+	// A pod that has left its service may still have connections through its node.
+	for key, current := range e.later.Pods {
+		for _, pod := range e.memory.Pods[key] {
+			if !slices.Contains(current, pod) && e.health.PodRuns(pod) {
+				e.later.Pods[key] = append(e.later.Pods[key], pod)
+			}
+		}
 	}
 }
 

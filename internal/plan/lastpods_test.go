@@ -67,6 +67,23 @@ func TestNodeDrainsOnlyWhileItsPodRuns(t *testing.T) {
 	}
 }
 
+func TestDeletedPodLeavesTheDrainOfItsNeighbor(t *testing.T) {
+	pods := []Pod{
+		on("node-1", makePod("relabeled", "10.244.1.5")), on("node-1", makePod("deleted", "10.244.1.6")), on("node-2", makePod("new", "10.244.2.5")),
+	}
+	known := Health{
+		Status:  func(health.Probe) health.Status { return health.Up },
+		PodRuns: func(pod PodAddress) bool { return pod.Name.Name != "deleted" },
+	}
+	state, memory := netstate.New(), Memory{}
+	for i := range pods {
+		state, memory, _ = Evaluate(mustPlan(t, routedSnapshot(pods[i:]...)), netstate.Observation{State: state}, known, memory, time.Now())
+	}
+	if _, drains := weightsByAddress(state)["240.168.11.31:80"]; !drains {
+		t.Error("the node of a running pod does not drain")
+	}
+}
+
 func TestUDPFlowsOfTerminatingPod(t *testing.T) {
 	for name, tc := range map[string]struct {
 		setting     v1alpha1.UDPFlows

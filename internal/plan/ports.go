@@ -2,9 +2,7 @@ package plan
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -35,13 +33,14 @@ func (c *candidate) targetPort(p parsed.Port, only bool) (uint16, *admission.Den
 	if len(ports) == 0 && only {
 		ports = c.portsOf(p, func(endpointslice.Port) bool { return true })
 	}
-	switch numbers := numbersOf(ports); len(numbers) {
+	switch numbers := endpointslice.Numbers(ports); len(numbers) {
 	case 1:
 		return cmp.Or(numbers[0], p.Number), nil
 	case 0:
 		return 0, admission.Deny(v1alpha1.ReasonServicePortMismatch, "no port of the Service matches port %s by name or number; set its targetPort", p)
 	default:
-		return 0, admission.Deny(v1alpha1.ReasonServicePortMismatch, "port %s is ambiguous, because the Service targets %s; set its targetPort", p, describePorts(ports))
+		return 0, admission.Deny(v1alpha1.ReasonServicePortMismatch, "port %s is ambiguous, because the Service targets %s; set its targetPort",
+			p, endpointslice.Describe(ports))
 	}
 }
 
@@ -81,10 +80,10 @@ func (c *candidate) checkSamePort(p parsed.Port) *admission.Denial {
 		return admission.Deny(v1alpha1.ReasonServicePortMismatch, "the Service has no %s port, but clients connect to %s", p.Protocol, p)
 	case p.Fixed:
 		return admission.Deny(v1alpha1.ReasonServicePortMismatch, "the Service targets port %s, but clients connect to %s, and endPort and persistence.scope cannot change ports",
-			describePorts(ports), p)
+			endpointslice.Describe(ports), p)
 	default:
 		return admission.Deny(v1alpha1.ReasonServicePortMismatch, "the Service targets port %s, but clients connect to %s and direct routing cannot change ports",
-			describePorts(ports), p)
+			endpointslice.Describe(ports), p)
 	}
 }
 
@@ -98,7 +97,7 @@ func (c *candidate) namedPort(p parsed.Port) (uint16, *admission.Denial) {
 			}
 		}
 	}
-	if numbers := numbersOf(ports); len(numbers) > 0 {
+	if numbers := endpointslice.Numbers(ports); len(numbers) > 0 {
 		return cmp.Or(numbers[0], p.Number), nil
 	}
 	return 0, admission.Deny(v1alpha1.ReasonServicePortMismatch, "the pod has no %s port named %q, which is the targetPort of %s", p.Protocol, p.TargetName, p)
@@ -119,30 +118,4 @@ func (c *candidate) portsOf(p parsed.Port, match func(endpointslice.Port) bool) 
 		}
 	}
 	return found
-}
-
-// numbersOf returns the port numbers, sorted and without duplicates.
-func numbersOf(ports []endpointslice.Port) []uint16 {
-	numbers := make([]uint16, 0, len(ports))
-	for _, e := range ports {
-		numbers = append(numbers, e.Number)
-	}
-	slices.Sort(numbers)
-	return slices.Compact(numbers)
-}
-
-// describePorts formats ports for a message: "8080/TCP (http) or 8081/TCP".
-func describePorts(ports []endpointslice.Port) string {
-	slices.SortFunc(ports, func(a, b endpointslice.Port) int {
-		return cmp.Or(cmp.Compare(a.Number, b.Number), cmp.Compare(a.Name, b.Name))
-	})
-	var texts []string
-	for _, p := range slices.Compact(ports) {
-		text := fmt.Sprintf("%d/%s", p.Number, p.Protocol)
-		if p.Name != "" {
-			text += fmt.Sprintf(" (%s)", p.Name)
-		}
-		texts = append(texts, text)
-	}
-	return strings.Join(texts, " or ")
 }

@@ -42,7 +42,7 @@ func (c *Conn) sendInvalidSegment() error {
 		if err != nil {
 			return err
 		}
-		_, err = raw.Write(acknowledgment(from, to, next+1<<30, expected))
+		_, err = raw.Write(acknowledgment(from, to, next+1<<30+serial.Add(1), expected))
 		if errors.Is(err, unix.EPERM) {
 			err = nil // The host's own rules have dropped it.
 		}

@@ -30,6 +30,7 @@ var Differences = []Difference{
 	{Case: "idle TCP connections", Ground: Default},
 	{Case: "idle TCP connections after the client's FIN", Ground: Limit},
 	{Case: "datagrams above the pods' MTU", Ground: Default, Permits: exceedsPathMTU},
+	{Case: "UDP flows of a client pod that its node does not masquerade", Ground: Default},
 	{Case: "a segment outside the TCP window", Ground: Default, Permits: escapesMasquerading},
 	{Case: "clients of a VPN that ends on a director", Ground: Default},
 	{Case: "a pod on the directors' network, without a different `targetPort`", Ground: Default},

@@ -26,6 +26,7 @@ func (s Settings) tracksLocalClients() bool {
 // addLocalClientTracking adds the chains that local clients need in addition to those of
 // addTracking.
 func addLocalClientTracking(t *nft.Table) {
+	t.Sets = append(t.Sets, nft.InvalidSegmentSet(inetTable()))
 	invalid := nft.CTState.Is(nft.StateInvalid)
 	t.Chains = append(t.Chains,
 		lostInChain.In(inetTable(), nft.NewRule("invalid", invalid, invalidInChain.Goto())),

@@ -69,7 +69,8 @@ func addMissingServiceDrop(t *nft.Table, s Settings) {
 // works without IPVS.
 func postponeReset(f nft.Family) nft.Rule {
 	young := connectionSet(f, "young")
-	return f.Rule("no reset for an invalid segment", nft.IsTCP(), f.ToVIP(), connectionKey(f).UpdateIn(young.Name, resetAfter))
+	return f.Rule("no reset for an invalid segment",
+		f.ToVIP(), nft.IsFirstTransmission(), connectionKey(f).UpdateIn(young.Name, resetAfter))
 }
 
 func connectionKey(f nft.Family) nft.Value {

@@ -5,10 +5,12 @@ import (
 	"encoding/binary"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/google/nftables"
 
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop/flows"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
@@ -35,6 +37,27 @@ func returnedSet(f nft.Family) *nftables.Set {
 func recordReturned(f nft.Family) nft.Expr {
 	key := nft.Key(f.Saddr(), nft.SPort, f.Daddr(), nft.L4Proto, nft.DPort)
 	return nft.All(hasLocalPod(f), nft.SkipInCopies(), key.AddTo(returnedSet(f).Name, nft.DefaultTimeout))
+}
+
+// addUDPReturns adds the chain that records the datagrams of the node's own addresses. Every packet passes it, so it
+// exists only while the node has a pod for a UDP port.
+func addUDPReturns(t *nft.Table, hop netstate.LastHop) {
+	if !hasUDPPod(hop) {
+		return
+	}
+	t.AddChain(podsTable(), returnsChain, nft.NewRule("other traffic", nft.Not(nft.IsUDP()), nft.Accept()))
+	for _, f := range nft.Families {
+		t.Append(returnsChain, f.Rule("returned", f.ToVIP(), nft.IIF.IsNot(nft.LoopbackIndex), nft.SourceIsLocal(), recordReturned(f)))
+	}
+}
+
+func hasUDPPod(hop netstate.LastHop) bool {
+	for service := range hop.Services {
+		if slices.ContainsFunc(hop.Ports.Of(service), func(ports netstate.PortRange) bool { return ports.Protocol == netstate.UDP }) {
+			return true
+		}
+	}
+	return false
 }
 
 // parseReturned decodes a key of returnedSet.

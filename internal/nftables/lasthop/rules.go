@@ -16,7 +16,7 @@ import (
 // Most packets need none of the rules, so each chain starts with its cheapest test.
 func layout(noReset bool) nft.Table {
 	t := nft.NewTable(podsTable())
-	t.Sets = fixedSets()
+	t.Sets = append(fixedSets(), nft.InvalidSegmentSet(podsTable()))
 	t.Chains = slices.Concat(t.Chains, tracking(), delivery(noReset), afterDNAT(noReset), postrouting())
 	return t
 }
@@ -57,7 +57,7 @@ func delivery(noReset bool) []nft.Chain {
 		// to find the node that knows the connection, so kube-proxy must not translate them.
 		skipUnknown := f.Rule("TCP without SYN", nft.IsTCPWithoutSYN(), isDelivered(f), f.IdentityDNAT())
 		toPods := f.Rule("to the node's pods", f.Service().VerdictMap(chainMap(f).Name))
-		in.Add(skipUnknown, f.Rule("returned after masquerading", nft.SourceIsLocal(), recordReturned(f)))
+		in.Add(skipUnknown, f.Rule("returned after masquerading", nft.IsTCP(), nft.SourceIsLocal(), recordReturned(f)))
 		in.Add(divertPods(f)...)
 		in.Add(
 			countConnections(f),
@@ -93,15 +93,19 @@ func afterDNAT(noReset bool) []nft.Chain {
 		noPod.Add(f.Rule("returned", nft.CTState.IsNot(nft.StateInvalid), recordReturned(f)))
 		// A director would reset the connection, which it does not know.
 		invalidOut.Add(
-			f.Rule("of a local pod's connection", isDelivered(f), nft.Drop()),
-			f.Rule("of a diverted one", isRetained(f), nft.Drop()))
+			f.Rule("of a local pod's connection", isDelivered(f), nft.IsFirstTransmission(), nft.Drop()),
+			f.Rule("of a diverted one", isRetained(f), nft.IsFirstTransmission(), nft.Drop()))
 		in.Add(f.Rule("still for a VIP", f.ToVIP(), untranslatedChain.Goto()))
-		untranslated.Add(untranslatedRules(f, noReset)...)
+		untranslated.Add(untranslatedRules(f)...)
 	}
 	noPod.Add(nft.NewRule("clients retransmit", nft.DropUncounted()))
 	return []nft.Chain{
 		in,
 		noPod,
+		unknownChain.In(podsTable(),
+			// Conntrack does not translate such a segment, although it may know the connection.
+			nft.NewRule("invalid segment", nft.CTState.Is(nft.StateInvalid), nft.IsFirstTransmission(), nft.Drop()),
+			nft.NewRule("the client must reconnect", nft.IsTCP(), resetOrDrop(noReset))),
 		translatedChain.In(podsTable(),
 			nft.NewRule(clearTag, nft.IsTagged(), nft.ClearTag()),
 			nft.NewRule("handshakes", nft.IsTCPWithSYN(), handshakes.Chain.Goto())),
@@ -136,10 +140,8 @@ func resetOrDrop(noReset bool) nft.Expr {
 }
 
 // untranslatedRules handle packets for a VIP that got no pod.
-func untranslatedRules(f nft.Family, noReset bool) []nft.Rule {
-	// Conntrack does not translate an invalid segment, although it may know the connection.
-	invalid := nft.CTState.Is(nft.StateInvalid)
-	reset := nft.All(nft.Not(invalid), resetOrDrop(noReset))
+func untranslatedRules(f nft.Family) []nft.Rule {
+	reset := nft.All(nft.Counter(), unknownChain.Goto())
 	drop := nft.All(nft.Counter(), noPodChain.Goto())
 	stateless := nft.All(nft.IsFromDirector(), nft.IsTCPWithoutSYN(), f.Service().In(statelessSet(f).Name))
 	forwarded := nft.All(arrivedByUplink(), nft.DestType.IsNot(unix.RTN_LOCAL))
@@ -149,7 +151,6 @@ func untranslatedRules(f nft.Family, noReset bool) []nft.Rule {
 		f.Rule("no pod for this node's IPVS", nft.IIFName.Is(netstate.OwnPodsEnd), drop),
 		// The sender chose this node. If the local IPVS chose the sender's, the packet would loop.
 		f.Rule("unknown connection of a stateless service", stateless, reset),
-		f.Rule("invalid segment of a stateless service", invalid, stateless, drop),
 
 		// The local IPVS may know a connection that another director relayed.
 		f.Rule("unknown connection by a director", nft.IsFromDirector(), nft.IsTCPWithoutSYN(), nft.Accept()),

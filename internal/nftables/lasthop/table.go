@@ -8,6 +8,8 @@ import (
 
 // The fixed chains, in the order that a packet traverses them. Each agent process replaces the whole table.
 var (
+	// Before the reverse path filters of firewalls, which drop packets with an address of the node as their source.
+	returnsChain = nft.ChainSpec{Name: "returned-udp", Hook: nftables.ChainHookPrerouting, Priority: -310}
 	// After a director's guard, which untracks packets for VIPs, and before connection tracking at
 	// -200.
 	trackChain    = nft.ChainSpec{Name: "track", Hook: nftables.ChainHookPrerouting, Priority: -250}
@@ -32,6 +34,7 @@ var (
 	// Reached from afterDNATChain.
 	translatedChain   = nft.ChainSpec{Name: "translated"}
 	untranslatedChain = nft.ChainSpec{Name: "untranslated"}
+	unknownChain      = nft.ChainSpec{Name: "unknown"}
 	noPodChain        = nft.ChainSpec{Name: "no-pod"}
 	invalidOutChain   = nft.ChainSpec{Name: "invalid-out"} // Reached from afterDNATOutChain.
 	masqueradeChain   = nft.ChainSpec{Name: "source-nat", Hook: nftables.ChainHookPostrouting, Priority: 99, Type: nftables.ChainTypeNAT}

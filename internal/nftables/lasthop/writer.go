@@ -39,6 +39,7 @@ func (w *writer) build(want netstate.LastHop) error {
 func (w *writer) writeLayout(want netstate.LastHop) error {
 	t := layout(w.noReset)
 	addEgress(&t, want.Egress)
+	addUDPReturns(&t, want)
 	if want.Ports.HasRanges() {
 		t.Sets = append(t.Sets, rangeSets()...)
 		t.ExtendToRanges(rangesPrefix)
@@ -59,7 +60,11 @@ func (w *writer) changeLayout(have, want netstate.LastHop) error {
 			return err
 		}
 	}
-	if have.Ports.HasRanges() == want.Ports.HasRanges() && sameEgressLayout(have.Egress, want.Egress) {
+	hadUDP, hasUDP := hasUDPPod(have), hasUDPPod(want)
+	if hadUDP && !hasUDP {
+		w.deleteChain(returnsChain.In(podsTable()).Chain)
+	}
+	if hadUDP == hasUDP && have.Ports.HasRanges() == want.Ports.HasRanges() && sameEgressLayout(have.Egress, want.Egress) {
 		return nil
 	}
 	return w.writeLayout(want)

@@ -2,9 +2,13 @@
 package endpointslice
 
 import (
+	"cmp"
+	"fmt"
 	"iter"
 	"maps"
 	"net/netip"
+	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/types"
 
@@ -68,4 +72,30 @@ func Merge(all []Endpoint) iter.Seq[*Merged] {
 		known.Terminating = known.Terminating || e.Terminating
 	}
 	return maps.Values(once)
+}
+
+// Numbers returns the port numbers, sorted and without duplicates.
+func Numbers(ports []Port) []uint16 {
+	numbers := make([]uint16, 0, len(ports))
+	for _, e := range ports {
+		numbers = append(numbers, e.Number)
+	}
+	slices.Sort(numbers)
+	return slices.Compact(numbers)
+}
+
+// Describe formats ports for a message: "8080/TCP (http) or 8081/TCP".
+func Describe(ports []Port) string {
+	slices.SortFunc(ports, func(a, b Port) int {
+		return cmp.Or(cmp.Compare(a.Number, b.Number), cmp.Compare(a.Name, b.Name))
+	})
+	var texts []string
+	for _, p := range slices.Compact(ports) {
+		text := fmt.Sprintf("%d/%s", p.Number, p.Protocol)
+		if p.Name != "" {
+			text += fmt.Sprintf(" (%s)", p.Name)
+		}
+		texts = append(texts, text)
+	}
+	return strings.Join(texts, " or ")
 }

@@ -69,6 +69,10 @@ var cases = []flowCase{
 		"it may predate the rules, and its client has no session to lose",
 	},
 	{
+		"untranslated UDP without an address of the node", (*entry).couldReturnUnseen, remove,
+		"if a director chose this node, no rule could tell the returning packets from the client's",
+	},
+	{
 		"untranslated", (*entry).isUntranslated, keep,
 		"it is unrelated, or reaches a pod of another node through a director",
 	},
@@ -130,6 +134,12 @@ func (e *entry) beganWithReply() bool {
 
 func (e *entry) isOneWayToVIP() bool {
 	return e.isUDP() && e.isUntranslated() && !e.Replied && e.service.hasTargets()
+}
+
+// couldReturnUnseen is false while the agent does not know the node's addresses yet.
+func (e *entry) couldReturnUnseen() bool {
+	foreign := len(e.desired.own) > 0 && !slices.Contains(e.desired.own, e.Client.Addr())
+	return e.isUDP() && e.isUntranslated() && e.service.hasTargets() && foreign
 }
 
 func (e *entry) reachesTarget() bool { return e.isUDP() && includes(e.service.targets, e.Server) }

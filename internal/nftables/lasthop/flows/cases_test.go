@@ -13,7 +13,7 @@ var (
 	pod       = netip.MustParseAddr("10.244.1.5")
 	formerPod = netip.MustParseAddr("10.244.1.6")
 	remotePod = netip.MustParseAddr("10.244.2.7")
-	client    = netip.MustParseAddrPort("10.244.1.9:500")
+	client    = netip.MustParseAddrPort("192.0.2.31:500")
 	syslog    = netstate.ServiceKey{Key: netstate.Key{Addr: vip}, Protocol: netstate.UDP, Port: 514}
 	https     = netstate.ServiceKey{Key: netstate.Key{Addr: vip}, Protocol: netstate.TCP, Port: 443}
 )
@@ -29,6 +29,7 @@ func backends(pods ...netip.Addr) (all []netstate.Backend) {
 func hopWith(b netstate.Backends) netstate.LastHop {
 	hop := netstate.LastHop{
 		Delivered: map[netstate.ServiceKey]netstate.Present{syslog: {}, https: {}},
+		Own:       []netip.Addr{client.Addr()},
 		Remote:    map[netip.Addr][]netstate.Endpoints{vip: {{Addrs: []netip.Addr{remotePod}, Ports: []uint16{8000}}}},
 	}
 	if len(b.Pods) > 0 {
@@ -59,6 +60,8 @@ func TestCasesOfServices(t *testing.T) {
 	vacated.Vacated = map[netstate.ServiceKey][]netip.Addr{https: {formerPod}}
 	oneWay := flowTo(syslog, vip)
 	oneWay.Replied = false
+	unmasqueraded := flowTo(syslog, vip)
+	unmasqueraded.Client = netip.AddrPortFrom(formerPod, 500)
 	lateReply := conntrack.Flow{Protocol: netstate.UDP, Source: oneWay.Destination, Destination: client, Server: client}
 	toFormerPort := func(server netip.Addr) conntrack.Flow {
 		f := flowTo(syslog, server)
@@ -79,6 +82,7 @@ func TestCasesOfServices(t *testing.T) {
 		"UDP to a remote pod, without pods":    {lingering, flowTo(syslog, remotePod), keep},
 		"UDP from before the rules":            {serving, oneWay, remove},
 		"a UDP session through a director":     {serving, flowTo(syslog, vip), keep},
+		"the same of an unmasqueraded pod":     {serving, unmasqueraded, remove},
 		"UDP that began with a reply":          {serving, lateReply, remove},
 		"UDP after the last pod":               {lingering, flowTo(syslog, pod), remove},
 		"UDP to a director, without pods":      {lingering, oneWay, keep},

@@ -13,6 +13,7 @@ type desired struct {
 	services map[netstate.ServiceKey]service
 	ranges   netstate.RangeIndex
 	remote   map[netip.Addr][]netstate.Endpoints
+	own      []netip.Addr
 	// inherited are the VIPs of an earlier process's table, whose services may no longer exist.
 	inherited map[netip.Addr]bool
 	// sources are the current and former VIPs of egress.
@@ -41,7 +42,7 @@ func (s service) hasTargets() bool { return len(s.targets) > 0 }
 // desiredOf ignores failed pods that are not in used, because every new pod starts out unready.
 func desiredOf(hop netstate.LastHop, used map[netip.Addr]bool) *desired {
 	d := &desired{
-		services: map[netstate.ServiceKey]service{}, ranges: hop.Ports.Ranges(), remote: hop.Remote, egress: hop.Egress,
+		services: map[netstate.ServiceKey]service{}, ranges: hop.Ports.Ranges(), remote: hop.Remote, own: hop.Own, egress: hop.Egress,
 	}
 	for key := range hop.Delivered {
 		backends := hop.Services[key]
