@@ -12,6 +12,10 @@ const AnnotationEgress = "lvs-operator.io/egress"
 // connection unless all directors of the pool list it.
 const CapabilityEgress Capability = "Egress"
 
+// CapabilityReservedPorts means that a director returns the replies for NodeEgress.ReservedPorts. Agents keep no
+// connection outside NodeEgress.Ports unless all directors of the pool list it.
+const CapabilityReservedPorts Capability = "ReservedPorts"
+
 // ConditionEgressReady indicates whether all selected pods can open connections from a VirtualServer's addresses.
 // ConditionServiceEgressReady repeats it on a Service. Both are absent without egress.
 const (

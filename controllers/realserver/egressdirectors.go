@@ -36,6 +36,17 @@ func (in *inputs) directorsObstacle(vs *v1alpha1.VirtualServer, vip netip.Addr) 
 	return cmp.Or(olderDirector(directors), unableDirector(directors, &spec, vs, vip))
 }
 
+// returnsReserved is egress.View.ReturnsReserved.
+func (in *inputs) returnsReserved(pool string) bool {
+	for i := range in.directors {
+		d := &in.directors[i]
+		if d.Spec.DirectorPoolName == pool && mayForward(d) && !slices.Contains(d.Status.Capabilities, v1alpha1.CapabilityReservedPorts) {
+			return false
+		}
+	}
+	return true
+}
+
 func olderDirector(directors []*v1alpha1.Director) string {
 	for _, d := range directors {
 		if !slices.Contains(d.Status.Capabilities, v1alpha1.CapabilityEgress) {

@@ -140,7 +140,7 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 		KubeProxyMode: kubeProxyMode(in),
 		Capabilities: []v1alpha1.Capability{
 			v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges, v1alpha1.CapabilityFailStatic, v1alpha1.CapabilityRoutePolicy,
-			v1alpha1.CapabilityEgress,
+			v1alpha1.CapabilityEgress, v1alpha1.CapabilityReservedPorts,
 		},
 		Conditions:           set.conditions,
 		Interface:            in.Interface,

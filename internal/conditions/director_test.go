@@ -37,7 +37,7 @@ func TestHealthyDirectorStatus(t *testing.T) {
 	want := v1alpha1.DirectorStatus{
 		Address: "192.168.11.2", SyncAddress: "198.51.100.2", Interface: "eth0", MAC: "52:54:00:00:00:02",
 		KernelVersion: "6.1.0", Schedulers: []string{"rr", "wrr"}, ConnectionTableSize: 4096,
-		Capabilities:   []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges, v1alpha1.CapabilityFailStatic, v1alpha1.CapabilityRoutePolicy, v1alpha1.CapabilityEgress},
+		Capabilities:   []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges, v1alpha1.CapabilityFailStatic, v1alpha1.CapabilityRoutePolicy, v1alpha1.CapabilityEgress, v1alpha1.CapabilityReservedPorts},
 		Groups:         []v1alpha1.GroupStatus{{Group: 0, Epoch: 7, Since: at(noon)}},
 		Counts:         &v1alpha1.DirectorCounts{VirtualIPs: 1, Services: 1, Destinations: 2},
 		LastTransition: &v1alpha1.DirectorTransition{Reason: "the Lease had expired", Time: at(noon)},

@@ -8,8 +8,10 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -26,7 +28,8 @@ const (
 // ProbeEgress sends a datagram to the node's own ports of each VIP, as a server would send a reply. It returns the VIPs
 // whose datagrams a director has returned. The calling thread must be in the node's network namespace.
 //
-// A standby's own guard would return its datagram, so it goes to the directors that via returns, if there are any.
+// A standby's own guard would return its datagram, so it goes to the directors that via returns. If those are dead,
+// the roles are outdated, as after a takeover without the API server.
 func (h *LastHop) ProbeEgress(
 	ctx context.Context, ranges map[netip.Addr]netstate.SourcePorts, via func(vip netip.Addr) []netip.Addr,
 ) (map[netip.Addr]bool, error) {
@@ -44,7 +47,7 @@ func (h *LastHop) ProbeEgress(
 		for _, director := range directors {
 			_ = sendThrough(director, to)
 		}
-		if len(directors) == 0 {
+		if !slices.ContainsFunc(directors, mayBeAlive) {
 			_, _ = socket.WriteToUDPAddrPort(binary.BigEndian.AppendUint32(nil, egressProbePayload), to)
 		}
 	}
@@ -62,6 +65,14 @@ func (h *LastHop) ProbeEgress(
 		}
 	}
 	return returned, ctx.Err()
+}
+
+// mayBeAlive is false while a neighbor answers neither ARP nor NDP.
+func mayBeAlive(neighbor netip.Addr) bool {
+	all, _ := netlink.NeighList(0, int(nft.FamilyOf(neighbor).TableFamily))
+	return !slices.ContainsFunc(all, func(n netlink.Neigh) bool {
+		return n.IP.Equal(neighbor.AsSlice()) && n.State&(netlink.NUD_FAILED|netlink.NUD_INCOMPLETE) != 0
+	})
 }
 
 // sendThrough sends a probe to a neighbor. A raw socket routes by its argument, and not by the packet's header.

@@ -127,3 +127,28 @@ func TestFINToFailedPodGetsReset(t *testing.T) {
 		}
 	}
 }
+
+func TestEgressProbeIgnoresOnlyDeadDirectors(t *testing.T) {
+	w := newWorker(t)
+	vip, ports := netip.MustParseAddr(workerVIP), netstate.SourcePorts{First: 4096, Last: 65535}
+	w.node.Address("lo", workerVIP+"/32")
+	if err := w.node.Ping("192.0.2.1"); err != nil {
+		t.Fatal(err)
+	}
+	setAndWait(t, w.hop, netstate.LastHop{Egress: netstate.Egress{Sources: map[netip.Addr]netstate.EgressSource{vip: {Ports: ports}}}})
+	for _, tc := range []struct {
+		director, forwards string
+		want               bool
+	}{{"192.0.2.1", "0", false}, {"192.0.2.1", "1", true}, {"192.0.2.9", "0", true}} {
+		w.neighbor.SetSysctl("ipv4/ip_forward", tc.forwards)
+		via := func(netip.Addr) []netip.Addr { return []netip.Addr{netip.MustParseAddr(tc.director)} }
+		var returned map[netip.Addr]bool
+		err := w.node.Do(func() (err error) {
+			returned, err = w.hop.ProbeEgress(t.Context(), map[netip.Addr]netstate.SourcePorts{vip: ports}, via)
+			return err
+		})
+		if err != nil || returned[vip] != tc.want {
+			t.Errorf("%+v: returned = %t with the error %v", tc, returned[vip], err)
+		}
+	}
+}

@@ -46,6 +46,11 @@ func TestNewPortTakesOnlyItself(t *testing.T) {
 	if got, _ := returns(s); fmt.Sprint(got) != "[{4096 6999} {7001 8191}]" {
 		t.Errorf("directors return %v, want both parts", got)
 	}
+	view := egresstest.View(s)
+	view.ReturnsReserved = func(string) bool { return false }
+	if got := egress.ForNode(egress.Grants(s), view).Rules.Sources[egresstest.VIP].Former; got != nil {
+		t.Errorf("the node keeps flows from %v, for which a director of 0.6.0 returns no replies", got)
+	}
 	released := s.Nodes[egresstest.Node].Egress[egresstest.Name]
 	released.ReservedPorts = v1alpha1.EgressPorts{}
 	s.Nodes[egresstest.Node].Egress[egresstest.Name] = released

@@ -22,12 +22,16 @@ type silence struct {
 	attempts, samples int
 	// servers has at most manyServers.
 	servers []netip.Addr
+	// connected means that the node has older connections with answers, so the network has accepted its source.
+	connected bool
 }
 
 // record counts only the connections that are new in a sample. An old one says nothing about the path today.
 func (s *silence) record(before, now netstate.EgressUsage) {
 	attempts, pending := 0, false
+	s.connected = false
 	for c := range now.Connections {
+		s.connected = s.connected || c.Answered
 		pending = pending || !c.Answered
 		if _, old := before.Connections[c]; old {
 			continue
@@ -52,7 +56,7 @@ func (s *silence) problem(vip netip.Addr) (reason, message string) {
 	switch {
 	case s.attempts < minAttempts || s.samples < minSamples:
 		return "", ""
-	case len(s.servers) < manyServers:
+	case len(s.servers) < manyServers, s.connected:
 		return v1alpha1.ReasonServersSilent, fmt.Sprintf(
 			"%s answers no new TCP connection from %s; it is down, or a switch or firewall rejects this source", s.servers[0], vip)
 	default:

@@ -18,11 +18,14 @@ type filters []conntrack.Filter
 
 func (fs *filters) add(next conntrack.Filter) {
 	for i, f := range *fs {
-		sameEnd := f.Addr == next.Addr && f.From == next.From && f.Protocol == next.Protocol
+		// The kernel sends the flows of all IPv6 addresses for any of them.
+		bothIPv6 := f.Addr.Is6() && next.Addr.Is6()
+		sameAddr := f.Addr == next.Addr || bothIPv6
+		sameEnd := sameAddr && f.From == next.From && f.Protocol == next.Protocol
 		nested := f.Covers(next) || next.Covers(f)
 		// Few flows of a node are translated, so one walk is cheaper than two.
 		bothTranslated := f.DNAT && next.DNAT
-		tooMany := len(*fs) >= maxFilters && f.Addr.Is4() == next.Addr.Is4()
+		tooMany := len(*fs) >= maxFilters && f.Addr.BitLen() == next.Addr.BitLen()
 		if nested || sameEnd || bothTranslated || tooMany {
 			*fs = slices.Delete(*fs, i, i+1)
 			fs.add(f.Union(next))
@@ -99,6 +102,9 @@ func (fs *filters) addAudit(d *desired) {
 		}
 	}
 	fs.addEgressChanges(netstate.Egress{}, d.egress)
+	if len(d.egress.Sources) > 0 {
+		fs.add(conntrack.Filter{SNAT: true}) // A pod may have left while the node had neither an agent nor a table.
+	}
 }
 
 func (fs *filters) addBothWays(f conntrack.Filter) {

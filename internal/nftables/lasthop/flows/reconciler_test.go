@@ -156,3 +156,24 @@ func TestOnlyReturnedFlowsAreDeleted(t *testing.T) {
 		}
 	}
 }
+
+func TestPodLosesVIPThatItKeptWithoutAgentAndTable(t *testing.T) {
+	table := &fakeTable{flows: []conntrack.Flow{
+		{Protocol: netstate.UDP, Source: netip.AddrPortFrom(formerPod, 1), Client: netip.AddrPortFrom(vip, 5000), Destination: client, Server: client},
+	}}
+	egress := netstate.Egress{Sources: map[netip.Addr]netstate.EgressSource{vip: {}}, Pods: map[netip.Addr]netip.Addr{pod: vip}}
+	set(NewReconciler(table, Inherited{}, func() {}), netstate.LastHop{Egress: egress})
+	if len(table.flows) > 0 {
+		t.Error("the flow has stayed")
+	}
+}
+
+func TestIPv6PodsShareOneDump(t *testing.T) {
+	var fs filters
+	for _, addr := range []string{"fd00::1", "fd00::2", "fd00::3"} {
+		fs.add(flowsFrom(netip.MustParseAddr(addr)))
+	}
+	if len(fs) != 1 {
+		t.Errorf("the filters are %v, want one", fs)
+	}
+}
