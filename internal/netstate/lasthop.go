@@ -114,6 +114,8 @@ type Backends struct {
 	// pods and processes connect to Remote, or through the directors if Remote is empty.
 	Diverted bool
 	Remote   []Backend
+	// LeftToProxy means that they use kube-proxy instead of the directors.
+	LeftToProxy bool
 	// Persistence is how long a client keeps its pod after its last new connection; 0 disables
 	// that. The first PersistencePrefix bits of its address identify a client.
 	Persistence       time.Duration
@@ -164,7 +166,7 @@ func (b Backends) Equal(other Backends) bool {
 	return b.Persistence == other.Persistence && b.PersistencePrefix == other.PersistencePrefix && b.Stateless == other.Stateless &&
 		b.Diverted == other.Diverted && slices.Equal(b.Remote, other.Remote) && slices.Equal(b.Masqueraded, other.Masqueraded) &&
 		slices.Equal(b.Pods, other.Pods) && slices.Equal(b.Failed, other.Failed) && slices.Equal(b.Refused, other.Refused) &&
-		b.Node == other.Node && b.OwnReplyMark == other.OwnReplyMark
+		b.Node == other.Node && b.LeftToProxy == other.LeftToProxy && b.OwnReplyMark == other.OwnReplyMark
 }
 
 // A director reaches the pods of its own node through a veth pair. Packets sent on OwnPodsLink

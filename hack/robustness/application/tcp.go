@@ -17,8 +17,9 @@ const timeout = 2500 * time.Millisecond
 
 var serial atomic.Uint32
 
-// nextPort counts source ports, so that no director takes a new connection for an old one.
-func nextPort() int { return 1024 + int(serial.Add(1))%28000 }
+// nextPort counts source ports, so that no director takes a new connection for an old one. The nodes' own
+// programs use higher ones.
+func nextPort() int { return 1024 + int(serial.Add(1))%6800 }
 
 // Conn is a client's TCP connection.
 type Conn struct {

@@ -32,8 +32,7 @@ type Session struct {
 func OpenSession(host, address string) (*Session, error) {
 	s := &Session{}
 	server := net.UDPAddrFromAddrPort(netip.MustParseAddrPort(address))
-	// The nodes' own programs use UDP ports below 10000.
-	own := &net.UDPAddr{Port: 10000 + nextPort()%20000}
+	own := &net.UDPAddr{Port: nextPort()}
 	err := network.Do(host, func() (err error) {
 		s.socket, err = net.DialUDP("udp", own, server)
 		return err

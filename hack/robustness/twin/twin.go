@@ -109,8 +109,13 @@ func Compare(results []Result) (c Comparison) {
 // has only the state of the pod. Without such a case, the other address counts as working.
 func worstOfOther(results []Result, r Result) (worst Outcome) {
 	for _, other := range results {
-		sameCase := other.Client == r.Client && other.Traffic == r.Traffic && other.Pod == r.Pod
-		if sameCase && other.Twin != r.Twin {
+		if other.Client != r.Client || other.Twin == r.Twin {
+			continue
+		}
+		sameCase := other.Traffic == r.Traffic && other.Pod == r.Pod
+		// A client that cannot connect at all, as with the policy Local, has nothing to reconnect.
+		cannotConnect := r.Traffic == Reconnect && other.Traffic == Short
+		if sameCase || cannotConnect {
 			worst = max(worst, other.Outcome)
 		}
 	}

@@ -2,6 +2,7 @@ package lasthop
 
 import (
 	"github.com/google/nftables"
+	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
@@ -35,8 +36,16 @@ func divertChain(service netstate.ServiceKey) *nftables.Chain {
 func diversion(service netstate.ServiceKey, backends netstate.Backends) nft.Chain {
 	f := nft.FamilyOf(service.Key.Addr)
 	chain := nft.Chain{Chain: divertChain(service), Rules: f.DropClients(backends.Refused)}
+	if backends.LeftToProxy {
+		chain.Add(nft.NewRule("left to the cluster's proxy", nft.Accept()))
+		return chain
+	}
 	if len(backends.Remote) == 0 {
-		chain.Add(f.Rule("left to a director", f.IdentityDNAT()))
+		chain.Add(
+			// Without the tag, nothing would masquerade the packets that this node's IPVS forwards.
+			nft.NewRule("the guard has left it to the cluster's proxy",
+				nft.Not(nft.IsFromLocalClient()), nft.DestType.Is(unix.RTN_LOCAL), nft.Accept()),
+			f.Rule("left to a director", f.IdentityDNAT()))
 		return chain
 	}
 	backends.Pods = backends.Remote

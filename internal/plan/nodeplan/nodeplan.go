@@ -201,6 +201,7 @@ func (p *Plan) AddService(s Service, previous map[netstate.DestinationKey]time.T
 	}
 	slices.SortFunc(backends.Pods, netstate.Backend.Compare)
 	backends.Diverted, backends.Remote = s.divert(best)
+	backends.LeftToProxy = backends.Diverted && len(backends.Remote) == 0 && s.proxyAvoidsPods()
 	p.Services[s.Key] = backends
 	p.Ports.Set(s.Key, s.Ports)
 	p.VirtualServers[vs.Name] = struct{}{}
@@ -277,4 +278,10 @@ func (s *Service) divert(best Rank) (diverted bool, remote []netstate.Backend) {
 		return true, nil // Only the directors know the health of remote pods.
 	}
 	return true, remote
+}
+
+// proxyAvoidsPods reports whether kube-proxy handles internal clients, and knows that it must not use the node's pods.
+func (s *Service) proxyAvoidsPods() bool {
+	anyReady := slices.ContainsFunc(s.Pods, func(pod Pod) bool { return !pod.Unready })
+	return s.VirtualServer.ProxiesInternal && len(s.VirtualServer.Checks) == 0 && !anyReady
 }

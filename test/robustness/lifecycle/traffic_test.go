@@ -160,7 +160,7 @@ func (c *traffic) open(host, vip string) (conn net.Conn, pod string, err error) 
 func (c *traffic) openTo(host, address string, timeout time.Duration) (conn net.Conn, answer string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	dial := network.DialFrom(host, func() int { return 1024 + int(c.ports.Add(1))%28000 })
+	dial := network.DialFrom(host, func() int { return 1024 + int(c.ports.Add(1))%6000 })
 	if conn, err = dial(ctx, "tcp", address); err != nil {
 		return nil, "", err
 	}

@@ -67,6 +67,7 @@ func (c *comparison) run() {
 	c.evaluate("before")
 	twinEvents[c.event](c)
 	c.users.each(func(u *user) { u.use(c.stateOf, true) })
+	c.users.each((*user).short)
 	c.users.each((*user).tryUnusualPackets)
 	c.evaluate("afterward")
 	c.expectReady(c.event)

@@ -55,6 +55,10 @@ func newTwinSite(t *testing.T, seed uint64) *twinSite {
 	if seed%3 == 0 {
 		s.policy = corev1.ServiceExternalTrafficPolicyLocal
 	}
+	s.ipMode = corev1.LoadBalancerIPModeVIP
+	if chosen.internalClients == "Directors" && s.policy == corev1.ServiceExternalTrafficPolicyCluster {
+		s.ipMode = corev1.LoadBalancerIPModeProxy
+	}
 	s.site = newEmptySite(t, seed, layout{overlay: true}, func(spec *v1alpha1.DirectorPoolSpec) {
 		spec.IPVS.TCPTimeout = metav1.Duration{Duration: chosen.tcpTimeout}
 	})
@@ -72,7 +76,7 @@ func newTwinSite(t *testing.T, seed uint64) *twinSite {
 	}
 	rigtest.Eventually(t, 3*time.Minute, s.ready)
 	s.awaitSynced()
-	s.awaitIPMode(chosen)
+	s.awaitIPMode()
 	s.traffic.zero = time.Now()
 	s.logf("the site has flowCache %t, internalClients %s, tcpTimeout %s, the policy %s and the VIP %s",
 		chosen.flowCache, chosen.internalClients, chosen.tcpTimeout, s.policy, s.services[0].vips[0])
@@ -124,11 +128,7 @@ func (s *twinSite) expose(v *service) {
 }
 
 // awaitIPMode makes sure that the run tests the path that its values stand for.
-func (s *twinSite) awaitIPMode(chosen values) {
-	s.ipMode = corev1.LoadBalancerIPModeVIP
-	if chosen.internalClients == "Directors" && s.policy == corev1.ServiceExternalTrafficPolicyCluster {
-		s.ipMode = corev1.LoadBalancerIPModeProxy
-	}
+func (s *twinSite) awaitIPMode() {
 	for _, v := range s.services {
 		rigtest.Eventually(s.t, time.Minute, func() error {
 			object := v.object()
@@ -148,9 +148,15 @@ func (s *twinSite) announceTwin(v *service) {
 	if s.policy == corev1.ServiceExternalTrafficPolicyLocal {
 		eligible = s.machinesOf(s.podsWhere(func(p *pod) bool { return p.service == v && p.ready }))
 	}
-	if !slices.Contains(eligible, s.announcers[v]) {
-		s.announcers[v] = eligible[0]
-		s.ip(network.Router, "neigh replace "+v.twinVIP+" dev eth0 nud permanent lladdr "+eligible[0].MAC)
+	if slices.Contains(eligible, s.announcers[v]) {
+		return
+	}
+	s.announcers[v] = eligible[0]
+	announcement := "neigh replace " + v.twinVIP + " dev eth0 nud permanent lladdr " + eligible[0].MAC
+	s.ip(network.Router, announcement)
+	if s.ipMode == corev1.LoadBalancerIPModeVIP {
+		// kube-proxy lets the invalid segments of the worker's processes escape to whichever node announces an address.
+		s.ip(s.machines[len(s.machines)-1].Name, announcement)
 	}
 }
 
