@@ -159,7 +159,7 @@ type NodeEgress struct {
 	// finishingPods are the sorted UIDs of the pods that are no longer selected, and still have TCP connections from the VIP.
 	// The node keeps its range until those have ended.
 	// +listType=atomic
-	// +kubebuilder:validation:MaxItems=1024
+	// +kubebuilder:validation:MaxItems=256
 	// +kubebuilder:validation:items:MaxLength=128
 	// +optional
 	FinishingPods []string `json:"finishingPods,omitempty"`

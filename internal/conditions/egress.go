@@ -15,6 +15,9 @@ import (
 // maxNodeEgress is the API's limit for a RealServerNode's reports, and for the pods and the message of each.
 const maxNodeEgress = 1024
 
+// maxFinishingPods is the API's limit for that list.
+const maxFinishingPods = 256
+
 func (s *conditionSet) egressReady(in Outcome, accepted, programmed metav1.Condition) {
 	const kind = v1alpha1.ConditionEgressReady
 	if in.VirtualServer.Spec.Egress == nil {
@@ -94,7 +97,7 @@ func limitEgress(reports []v1alpha1.NodeEgress) (kept []v1alpha1.NodeEgress) {
 			continue // It only reports a problem, and must not displace another tenant's ports.
 		}
 		report.Pods = report.Pods[:min(len(report.Pods), maxNodeEgress)]
-		report.FinishingPods = report.FinishingPods[:min(len(report.FinishingPods), maxNodeEgress)]
+		report.FinishingPods = report.FinishingPods[:min(len(report.FinishingPods), maxFinishingPods)]
 		report.Message = shorten(report.Message, maxNodeEgress)
 		kept = append(kept, report)
 	}

@@ -197,7 +197,7 @@ spec:
                       items:
                         maxLength: 128
                         type: string
-                      maxItems: 1024
+                      maxItems: 256
                       type: array
                       x-kubernetes-list-type: atomic
                     message:

@@ -68,6 +68,7 @@ func TestMonitor(t *testing.T) {
 			{usage: traffic{busiest: 4000}, lasts: time.Minute, want: v1alpha1.ReasonPortsExhausted},
 			{usage: traffic{oldSilent: 1}, lasts: 2 * time.Minute},
 			{usage: traffic{silent: 1}, lasts: time.Minute, want: v1alpha1.ReasonServersSilent},
+			{usage: traffic{oldAnswering: 1}, lasts: time.Minute},
 			{usage: traffic{silent: 5, oldAnswering: 1}, lasts: time.Minute, want: v1alpha1.ReasonServersSilent},
 			{usage: traffic{silent: 5}, lasts: time.Minute, want: v1alpha1.ReasonNoReply},
 			{usage: traffic{silent: 5, answering: 1}, lasts: time.Minute},

@@ -62,10 +62,10 @@ func (u *user) report(traffic twin.Traffic, pod twin.PodState, err error) (worke
 // once opens a connection, uses it and closes it.
 func (u *user) once(traffic twin.Traffic, use func(*application.Conn) error) {
 	c, err := application.Connect(u.template.Client, u.address)
-	defer c.Close()
 	if err == nil {
 		err = withPod(c.Pod, use(c))
 	}
+	c.Close()
 	u.report(traffic, twin.NoPod, err)
 }
 
@@ -83,8 +83,9 @@ func (u *user) tryUnusualPackets() {
 	u.once(twin.Transfer, (*application.Conn).Transfer)
 	u.once(twin.Invalid, (*application.Conn).SurviveInvalidSegments)
 	session, err := application.OpenSession(u.template.Client, u.address)
+	opened := u.report(twin.Session, twin.NoPod, err)
 	defer session.Close()
-	if !u.report(twin.Session, twin.NoPod, err) {
+	if !opened {
 		return
 	}
 	// The sizes include the largest for the MTUs 1280, 1450 and 1500, in both families.
