@@ -190,3 +190,32 @@ func (r *partitionRun) startEvent() {
 	}
 	r.connectAPI()
 }
+
+// Its claim would take a NAT gateway on another network, and the VIPs when the partition ends.
+func TestCutOffStandbyStaysInactiveWhenTheAPIServerFailsLater(t *testing.T) {
+	want := map[string]bool{
+		"holder,server,router:first,worker/management/nothing":        false,
+		"holder,server,router:first,second,worker/management/nothing": false,
+		// Without a router, nothing shows which side is cut off.
+		"holder,server:first,worker/management/nothing": true,
+	}
+	for _, c := range allPartitionCases() {
+		activates, selected := want[c.String()]
+		if !selected {
+			continue
+		}
+		delete(want, c.String())
+		r := newPartitionRun(c)
+		r.divide()
+		r.run(recoveryBound)
+		r.api = apiUnavailable
+		r.connectAPI()
+		r.run(recoveryBound)
+		if got := slices.ContainsFunc(r.directors[1:], (*participant).announces); got != activates {
+			t.Errorf("%s: a standby announces: %t, want %t", c, got, activates)
+		}
+	}
+	if len(want) > 0 {
+		t.Errorf("the cases %v do not exist", want)
+	}
+}

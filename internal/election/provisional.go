@@ -61,7 +61,8 @@ func (v *View) withProvisional(d Decision) Decision {
 // if the active director is yielding or dead, or if nothing has replied for the VIP for a lease
 // duration. A candidate that reaches the API server gets one more duration to take the Lease.
 func (v *View) provisionalAt() time.Time {
-	if v.Network.isolated(v.Now) && v.Network.Probe.HostsProbed > len(v.PeerReports) {
+	isolated := v.Network.isolated(v.Now) && v.Network.Probe.HostsProbed > len(v.PeerReports)
+	if isolated || v.knowsItIsCutOff() {
 		// Hosts other than directors are silent too, so the active director is probably fine. A claim
 		// would take its addresses on other interfaces, and all of them when the network returns.
 		return time.Time{}

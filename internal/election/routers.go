@@ -74,3 +74,12 @@ func (v *View) holderIsCutOff() bool {
 	inFlight := v.Lease.durationOr(v.LeaseDuration) / 3
 	return v.holderMayBeCutOff() && reachesRouter && v.Lease.ChangedAt.After(since.Add(routerReturnTime+inFlight))
 }
+
+// knowsItIsCutOff reports whether this standby has lost its routers and the holder, and has since seen renewals in which
+// the holder still had a router. That remains the best evidence if the API server fails too.
+func (v *View) knowsItIsCutOff() bool {
+	holder := v.PeerReports.find(v.Lease.Holder).Liveness
+	timeToReport := routerLossTimeout + routerReturnTime + v.Lease.durationOr(v.LeaseDuration)
+	renewedSince := holder.Lost() && v.Lease.ChangedAt.After(holder.LostAt.Add(timeToReport))
+	return renewedSince && !v.Lease.RoutersLost && v.Network.Probe.Routers == RoutersSilent && !v.Network.Probe.NodeReplied
+}
