@@ -62,7 +62,7 @@ func (v *View) withProvisional(d Decision) Decision {
 // duration. A candidate that reaches the API server gets one more duration to take the Lease.
 func (v *View) provisionalAt() time.Time {
 	isolated := v.Network.isolated(v.Now) && v.Network.Probe.HostsProbed > len(v.PeerReports)
-	if isolated || v.knowsItIsCutOff() {
+	if isolated || v.detector().knowsItIsCutOff() {
 		// Hosts other than directors are silent too, so the active director is probably fine. A claim
 		// would take its addresses on other interfaces, and all of them when the network returns.
 		return time.Time{}

@@ -77,9 +77,9 @@ func (v *View) holderIsCutOff() bool {
 
 // knowsItIsCutOff reports whether this standby has lost its routers and the holder, and has since seen renewals in which
 // the holder still had a router. That remains the best evidence if the API server fails too.
-func (v *View) knowsItIsCutOff() bool {
-	holder := v.PeerReports.find(v.Lease.Holder).Liveness
-	timeToReport := routerLossTimeout + routerReturnTime + v.Lease.durationOr(v.LeaseDuration)
-	renewedSince := holder.Lost() && v.Lease.ChangedAt.After(holder.LostAt.Add(timeToReport))
-	return renewedSince && !v.Lease.RoutersLost && v.Network.Probe.Routers == RoutersSilent && !v.Network.Probe.NodeReplied
+func (f failureDetector) knowsItIsCutOff() bool {
+	holder := f.reports.find(f.lease.Holder).Liveness
+	timeToReport := routerLossTimeout + routerReturnTime + f.duration
+	renewedSince := holder.Lost() && f.lease.ChangedAt.After(holder.LostAt.Add(timeToReport))
+	return renewedSince && !f.lease.RoutersLost && f.network.Probe.Routers == RoutersSilent && !f.network.Probe.NodeReplied
 }

@@ -39,8 +39,8 @@ func TestTwins(t *testing.T) {
 	for _, key := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%6d %s", counts[key], key)
 	}
-	// A broken site would make both addresses fail, and so excuse everything. On a working one, br_netfilter still
-	// loses the IPv6 datagrams that need fragments for a tunnel, which affects a third of the clients.
+	// A broken site would make both addresses fail, and so excuse everything. On a working one, both
+	// lose the IPv6 datagrams that need fragments for a tunnel, which affects a third of the clients.
 	for _, traffic := range twin.AllTraffic {
 		if worked, shared := counts[countKey("worked", traffic)], counts[countKey("failed with both", traffic)]; worked <= shared {
 			t.Errorf("%s: only %d worked, and %d failed with both addresses", traffic, worked, shared)
