@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/netip"
 
 	"github.com/spf13/cobra"
@@ -36,7 +35,12 @@ Exit status: 0 the VIP answers; 1 some or all connections fail; 2 unknown.`,
 			if err != nil {
 				return err
 			}
-			if err := s.print(report, func() { printReport(s.stdout, report); s.warn(report.Gaps) }); err != nil {
+			printText := func() {
+				printReport(s.stdout, report)
+				suggestTrace(s.stdout, report, args[0], q)
+				s.warn(report.Gaps)
+			}
+			if err := s.print(report, printText); err != nil {
 				return err
 			}
 			return map[diagnose.Status]error{diagnose.Failed: exitNegative, diagnose.Unknown: exitUnknown}[report.Status]
@@ -64,38 +68,5 @@ func (s *session) stateFor(ctx context.Context, q diagnose.Query) (*cluster.Stat
 		return s.client.State(ctx, "", s.namespace)
 	default:
 		return s.client.State(ctx, s.scope())
-	}
-}
-
-func printReport(out io.Writer, report diagnose.Report) {
-	marks := map[diagnose.Status]string{diagnose.OK: "ok", diagnose.Failed: "FAIL", diagnose.Unknown: "?", diagnose.Skipped: "-"}
-	for i, path := range report.Paths {
-		if i > 0 {
-			fmt.Fprintln(out)
-		}
-		var rows [][]string
-		for _, step := range path.Steps {
-			rows = append(rows, []string{marks[step.Status], step.Name, step.Observed[0]})
-			for _, detail := range step.Observed[1:] {
-				rows = append(rows, []string{"", "", "  " + detail})
-			}
-		}
-		printTable(out, rows)
-		fmt.Fprintln(out)
-		verb := "answer"
-		if path.Egress {
-			verb = "work"
-		}
-		switch path.Status {
-		case diagnose.OK:
-			printLine(out, "%s %ss.", path.Subject, verb)
-		case diagnose.Failed:
-			printLine(out, "%s does not %s: %s", path.Subject, verb, path.Problem.Cause)
-			printLine(out, "%s:", path.Problem.Remedy)
-			printLine(out, "    %s", path.Problem.Command)
-			printLine(out, "See %s", path.Problem.Link)
-		default:
-			printLine(out, "Unknown whether %s %ss: no fault was found, but the steps with ? were not tested.", path.Subject, verb)
-		}
 	}
 }

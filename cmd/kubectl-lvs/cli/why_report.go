@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/diagnose"
+)
+
+func printReport(out io.Writer, report diagnose.Report) {
+	marks := map[diagnose.Status]string{diagnose.OK: "ok", diagnose.Failed: "FAIL", diagnose.Unknown: "?", diagnose.Skipped: "-"}
+	for i, path := range report.Paths {
+		if i > 0 {
+			fmt.Fprintln(out)
+		}
+		var rows [][]string
+		for _, step := range path.Steps {
+			rows = append(rows, []string{marks[step.Status], step.Name, step.Observed[0]})
+			for _, detail := range step.Observed[1:] {
+				rows = append(rows, []string{"", "", "  " + detail})
+			}
+		}
+		printTable(out, rows)
+		fmt.Fprintln(out)
+		verb := "answer"
+		if path.Egress {
+			verb = "work"
+		}
+		switch path.Status {
+		case diagnose.OK:
+			printLine(out, "%s %ss.", path.Subject, verb)
+		case diagnose.Failed:
+			printLine(out, "%s does not %s: %s", path.Subject, verb, path.Problem.Cause)
+			printLine(out, "%s:", path.Problem.Remedy)
+			printLine(out, "    %s", path.Problem.Command)
+			printLine(out, "See %s", path.Problem.Link)
+		default:
+			printLine(out, "Unknown whether %s %ss: no fault was found, but the steps with ? were not tested.", path.Subject, verb)
+		}
+	}
+}
+
+// suggestTrace prints the next command if the report has no fault. Networks treat the directors' probes differently from clients,
+// so a client can still fail. subject is the argument that the user gave for q.
+func suggestTrace(out io.Writer, report diagnose.Report, subject string, q diagnose.Query) {
+	hasIncomingPath := slices.ContainsFunc(report.Paths, func(path diagnose.Path) bool { return !path.Egress })
+	if report.Status == diagnose.Failed || !hasIncomingPath {
+		return
+	}
+	command := "kubectl lvs why " + subject + " --trace"
+	if q.Service != "" || q.VirtualServer != "" {
+		command += " -n " + q.Namespace
+	}
+	if q.Client.IsValid() {
+		command += " --from " + q.Client.String()
+	}
+	printLine(out, "If a client still fails, follow a real connection:")
+	printLine(out, "    %s", command)
+}
