@@ -80,7 +80,7 @@ func (s *session) newLink(name string) (link, error) {
 		Reach: s.director.Plans.Hosts.OnLink, Changed: wakeup.NewSignal(),
 	}
 	l.checks = &vipcheck.Link{
-		Network: l.network, Connect: s.director.cfg.Network.Connect, Firewall: s.firewall.FindChain,
+		Network: l.network, Connect: s.director.cfg.Network.Connect, Firewall: s.firewall.ChainsBySource,
 		Origin:      func() (vipprobe.Prober, bool) { return selfcheck.Origin(s.env, name) },
 		ReversePath: s.firewall.ReversePath.OfService,
 	}

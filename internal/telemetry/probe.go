@@ -38,6 +38,11 @@ type Probe struct {
 	Through Reply `json:"through,omitempty"`
 	// Firewall is the announcing director's own chain that appears to drop packets for the target.
 	Firewall *Chain `json:"firewall,omitempty"`
+	// FirewallFor is like Firewall for each of the request's Senders, with nil for an admitted one.
+	// Directors up to 0.6.0 omit it.
+	FirewallFor map[netip.Addr]*Chain `json:"firewallFor,omitempty"`
+	// Interfaces has the names of the director's interfaces by MAC address. Directors up to 0.6.0 omit it.
+	Interfaces map[string][]string `json:"interfaces,omitempty"`
 	// ReversePath is the director's own filter that drops traffic of the target.
 	ReversePath Filter `json:"reversePath,omitzero"`
 	// Servers covers those that get new connections.
@@ -70,6 +75,8 @@ type ServerProbe struct {
 	OtherPort Reply `json:"otherPort,omitempty"`
 	// Routed counts the recent connections of clients outside the director's L2 network.
 	Routed Handshakes `json:"routed,omitzero"`
+	// OnLink counts those of the other clients, except directors. Directors up to 0.6.0 omit it.
+	OnLink Handshakes `json:"onLink,omitzero"`
 }
 
 // Handshakes counts TCP connections by whether the client has acknowledged the server's reply.

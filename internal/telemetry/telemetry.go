@@ -23,7 +23,7 @@ const (
 	CapacityPath = "/live/v1/capacity"
 	// EgressPath returns an agent's Egress for the parameter "vip". It requires POST.
 	EgressPath = "/live/v1/egress"
-	// ProbePath returns a Probe for the Target in the parameter "target". It requires POST.
+	// ProbePath returns a Probe for the Target in the parameter "target", and for optional Senders. It requires POST.
 	ProbePath = "/live/v1/probe"
 )
 

@@ -68,7 +68,7 @@ func TestRelease(t *testing.T) {
 	}
 	s.mustCreate(t, service)
 	s.awaitVIP(t, s.awaitAddress(t, service))
-	sh("kubectl lvs why svc/shop", "answers.")
+	sh("kubectl lvs why svc/shop", "No fault was found")
 	sh("kubectl lvs status", version, director1+" (Active):", worker)
 	sh("kubectl lvs bug-report -f $$.tar.gz; tar xOf $$.tar.gz | grep -c 'msg=Starting version="+version+"'", "\n4\n")
 
@@ -82,7 +82,7 @@ func TestRelease(t *testing.T) {
 		t.Fatalf("realserver exited with the status %d: %v", code, err)
 	}
 	s.awaitVIP(t, "192.168.11.200")
-	sh("kubectl lvs why vs/host", "answers.")
+	sh("kubectl lvs why vs/host", "No fault was found")
 }
 
 // userShell returns a function that runs a script in dir. If texts are given, it repeats the script

@@ -112,7 +112,7 @@ func (s site) namesMissingPermissions(t *testing.T) {
 	awaitLVS(t, "top --as alex", 2, "you lack the permission to create pods/portforward in namespace "+objects.Namespace)
 
 	bind(objects.Namespace, rbacv1.RoleRef{Kind: "Role", Name: "lvs-operator-live"})
-	awaitLVS(t, why, 0, "answers.\n$")
+	awaitLVS(t, why, 0, answersFromStandby)
 }
 
 func (s site) writesBugReport(t *testing.T) {

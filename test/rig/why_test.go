@@ -40,6 +40,8 @@ type fault struct {
 	inCI bool
 }
 
+const answersFromStandby = `answers from director\d\.\n`
+
 var byKubectl = []string{"kubectl"}
 
 func (s site) namesCauses(t *testing.T) {
@@ -48,7 +50,7 @@ func (s site) namesCauses(t *testing.T) {
 			spec.Ports = append(spec.Ports, v1alpha1.Port{Name: "udp", Port: 80, Protocol: v1alpha1.ProtocolUDP})
 		}))
 		for _, subject := range []string{webVIP, rigtest.HTTP(webVIP), "vs/web", "svc/shop", webVIP6} {
-			awaitLVS(t, "why "+subject, 0, "answers.\n$")
+			awaitLVS(t, "why "+subject, 0, answersFromStandby)
 		}
 	})
 	for i, f := range append(s.configurationFaults(), s.networkFaults()...) {
@@ -83,7 +85,7 @@ func (s site) wantCause(t *testing.T, f fault, vip string) {
 	for _, host := range f.fixOn {
 		s.runFix(t, host, command)
 	}
-	awaitLVS(t, why, 0, "answers.\n$")
+	awaitLVS(t, why, 0, answersFromStandby)
 	wantNoFailures(t, rigtest.Requests(t, rigtest.HTTP(string(vs.Spec.Addresses[0])), 2))
 }
 

@@ -9,7 +9,9 @@ import (
 )
 
 func printReport(out io.Writer, report diagnose.Report) {
-	marks := map[diagnose.Status]string{diagnose.OK: "ok", diagnose.Failed: "FAIL", diagnose.Unknown: "?", diagnose.Skipped: "-"}
+	marks := map[diagnose.Status]string{
+		diagnose.OK: "ok", diagnose.Failed: "FAIL", diagnose.Unknown: "?", diagnose.Skipped: "-", diagnose.Untested: "untested",
+	}
 	for i, path := range report.Paths {
 		if i > 0 {
 			fmt.Fprintln(out)
@@ -23,20 +25,11 @@ func printReport(out io.Writer, report diagnose.Report) {
 		}
 		printTable(out, rows)
 		fmt.Fprintln(out)
-		verb := "answer"
-		if path.Egress {
-			verb = "work"
-		}
-		switch path.Status {
-		case diagnose.OK:
-			printLine(out, "%s %ss.", path.Subject, verb)
-		case diagnose.Failed:
-			printLine(out, "%s does not %s: %s", path.Subject, verb, path.Problem.Cause)
+		printLine(out, "%s", path.Summary)
+		if path.Problem != nil {
 			printLine(out, "%s:", path.Problem.Remedy)
 			printLine(out, "    %s", path.Problem.Command)
 			printLine(out, "See %s", path.Problem.Link)
-		default:
-			printLine(out, "Unknown whether %s %ss: no fault was found, but the steps with ? were not tested.", path.Subject, verb)
 		}
 	}
 }
@@ -48,7 +41,7 @@ func suggestTrace(out io.Writer, report diagnose.Report, subject string, q diagn
 	if report.Status == diagnose.Failed || !hasIncomingPath {
 		return
 	}
-	command := "kubectl lvs why " + subject + " --trace"
+	command := diagnose.WhyCommand(subject) + " --trace"
 	if q.Service != "" || q.VirtualServer != "" {
 		command += " -n " + q.Namespace
 	}

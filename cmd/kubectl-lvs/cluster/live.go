@@ -67,9 +67,11 @@ func (c *Client) Capacities(ctx context.Context, s *State, from []Reporter) (_ m
 
 // Probe has all reporters probe a target at once.
 func (c *Client) Probe(
-	ctx context.Context, s *State, from []Reporter, target telemetry.Target,
+	ctx context.Context, s *State, from []Reporter, target telemetry.Target, senders telemetry.Senders,
 ) (_ map[Reporter]telemetry.Probe, gaps []string) {
-	probe := request{http.MethodPost, telemetry.ProbePath, url.Values{"target": {target.String()}}, probeTimeout}
+	query := senders.Query()
+	query.Set("target", target.String())
+	probe := request{http.MethodPost, telemetry.ProbePath, query, probeTimeout}
 	return requestAll[telemetry.Probe](ctx, c, s, from, probe)
 }
 

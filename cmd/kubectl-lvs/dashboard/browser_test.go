@@ -37,7 +37,9 @@ func TestPageInChromium(t *testing.T) {
 	want := map[string]int{
 		"<img": 0, "1 of 2 ports failing": 1, "<polyline": 6, "<strong>1.5k</strong>": 2, "diagnosed [2001:db8::1]:80/TCP": 1, "diagnosed 192.0.2.1": 0,
 	}
-	for field, count := range map[string]int{"gap": 1, "director": 1, "takeover": 1, "name": 2, "pod": 2, "reason": 2, "observed": 1, "command": 1} {
+	for field, count := range map[string]int{
+		"gap": 1, "director": 1, "takeover": 1, "name": 2, "pod": 2, "reason": 2, "observed": 1, "command": 1, "summary": 1,
+	} {
 		want[strings.NewReplacer("<", "&lt;", ">", "&gt;").Replace(markup(field))] = count
 	}
 	for text, count := range want {

@@ -50,7 +50,7 @@ func start(t *testing.T) string {
 		Why: func(_ context.Context, q diagnose.Query) (diagnose.Report, error) {
 			return diagnose.Report{Paths: []diagnose.Path{{
 				Status: diagnose.Failed, Steps: []diagnose.Step{{Observed: []string{markup("observed"), "diagnosed " + q.Target.String()}}},
-				Problem: &diagnose.Problem{Command: markup("command")},
+				Problem: &diagnose.Problem{Command: markup("command")}, Summary: markup("summary"),
 			}}}, nil
 		},
 	}

@@ -57,6 +57,8 @@ func (e *evidence) remedy(f finding) finding {
 		}
 		return fix("Make sure that an agent runs on each real server's node",
 			"kubectl -n %s get pods -l app.kubernetes.io/component=realserver -o wide", e.state.Operator)
+	case v1alpha1.ReasonServicePortMismatch:
+		return correctTargetPort(e, f)
 	case v1alpha1.ReasonNoBGPSession:
 		return routingOf(e).compareWithRouter(f)
 	case v1alpha1.ReasonNotAdjacent:

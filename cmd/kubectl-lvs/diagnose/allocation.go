@@ -1,8 +1,6 @@
 package diagnose
 
 import (
-	"cmp"
-
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -55,26 +53,13 @@ func unallocated(state *cluster.State, q Query, service *corev1.Service, hasPort
 		fix(sectionNoAddress, "Find the right address", "kubectl get virtualservers --all-namespaces"), true
 }
 
-func portNotExposed(q Query, vs *v1alpha1.VirtualServer) finding {
-	object := "virtualserver " + vs.Name
-	if vs.Labels[v1alpha1.LabelService] != "" {
-		object = "service " + vs.Spec.ServiceName
-	}
-	var ports []string
-	for _, target := range cluster.SpecPorts(vs) {
-		ports = append(ports, "it has "+target.Name())
-	}
-	return failure(CausePortNotExposed, "VirtualServer %s/%s has the address, but not this port", vs.Namespace, vs.Name).with(ports...).
-		fix(sectionToDirector, "Add the port",
-			`kubectl -n %s patch %s --type=json -p '[{"op":"add","path":"/spec/ports/-","value":{"name":"port-%d","port":%[3]d,"protocol":%q}}]'`,
-			vs.Namespace, object, q.Target.Port, cmp.Or(q.Target.Protocol, "TCP"))
-}
-
 func withoutAddress(service *corev1.Service, c metav1.Condition) finding {
 	f := failure(c.Reason, "%s", c.Message)
 	switch c.Reason {
 	case ipam.ReasonNoRange, ipam.ReasonRangeExhausted, ipam.ReasonRangeUnreachable:
 		return f.fix(sectionNoAddress, "Add free addresses of the directors' network to a range in spec.allow", "kubectl edit directorpools")
+	case ipam.ReasonAnotherLoadBalancer:
+		return f.fix(sectionNoAddress, "Follow the message. This command lists the other load balancers that still run", "kubectl lvs check")
 	default:
 		return f.fix(sectionNoAddress, "Correct the Service", "kubectl -n %s edit service %s", service.Namespace, service.Name)
 	}

@@ -2,8 +2,9 @@
 // server and back, and stops at the first step that fails.
 //
 // Start with Run, which gathers the evidence. The steps that evaluate it do no I/O: allocation.go
-// and admission.go cover the API objects, director.go and routes.go the way into IPVS, servers.go the real
-// servers, lasthop.go the nodes and the replies, and hosts.go NAT and TUN. policy.go and racks.go add BGP's settings.
+// and admission.go cover the API objects, director.go, conflict.go, routes.go and firewall.go the way into IPVS,
+// servers.go the real servers, network.go the way to them, lasthop.go the nodes, returnpath.go the replies,
+// and hosts.go NAT and TUN. ports.go explains mistaken ports. policy.go and racks.go add BGP's settings.
 // egress.go follows the connections that pods open, and reversepath.go reports IPv6 filters.
 // Live data takes precedence over a status,
 // which can be stale.
@@ -12,6 +13,7 @@ package diagnose
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -34,7 +36,9 @@ const (
 type Cluster interface {
 	client.Reader
 	Ports(context.Context, *cluster.State, []cluster.Reporter, netip.Addr) (cluster.Ports, []string)
-	Probe(context.Context, *cluster.State, []cluster.Reporter, telemetry.Target) (map[cluster.Reporter]telemetry.Probe, []string)
+	Probe(
+		context.Context, *cluster.State, []cluster.Reporter, telemetry.Target, telemetry.Senders,
+	) (map[cluster.Reporter]telemetry.Probe, []string)
 	TestEgress(context.Context, *cluster.State, []cluster.Reporter, netip.Addr) (map[cluster.Reporter]telemetry.Egress, []string)
 }
 
@@ -52,6 +56,9 @@ func Run(ctx context.Context, c Cluster, state *cluster.State, q Query) (Report,
 	}
 	report, selected := Report{Status: OK, Gaps: state.Gaps}, selectPorts(state, q)
 	if f, stop := unallocated(state, q, service, len(selected) > 0); stop {
+		if f.status == Failed && f.problem.Cause == CausePortNotExposed {
+			f = explainNodePort(f, q.Target, servicesOn(ctx, c, state, q))
+		}
 		path := Path{Subject: q.String()}
 		path.add("allocated", f)
 		report.Status, report.Paths = path.Status, []Path{path}
@@ -88,7 +95,7 @@ func selectPorts(state *cluster.State, q Query) (selected []*evidence) {
 		}
 		for _, port := range cluster.SpecPorts(vs) {
 			if q.Covers(&port) {
-				selected = append(selected, &evidence{state: state, vs: vs, target: port.Target, port: port, client: q.Client})
+				selected = append(selected, &evidence{state: state, vs: vs, target: port.Target, port: port, client: q.Client.Unmap()})
 			}
 		}
 	}
@@ -120,9 +127,10 @@ func gather(ctx context.Context, c Cluster, state *cluster.State, selected []*ev
 		group.Go(func() error {
 			from := slices.DeleteFunc(state.Reporters(*e.vs), func(r cluster.Reporter) bool { return ports.Find(r, e.target) == nil })
 			e.ports = ports
-			e.probes, more[i] = c.Probe(ctx, state, from, e.target)
-			agents := slices.DeleteFunc(from, func(r cluster.Reporter) bool { return r.Component != cluster.Agent })
-			e.afterProbes, _ = c.Ports(ctx, state, agents, e.target.VIP)
+			e.probes, more[i] = c.Probe(ctx, state, from, e.target, sendersOf(e))
+			// Only the reporters that have responded are requested again.
+			responsive := slices.Collect(maps.Keys(e.probes))
+			e.afterProbes, _ = c.Ports(ctx, state, responsive, e.target.VIP)
 			return nil
 		})
 	}
@@ -132,7 +140,8 @@ func gather(ctx context.Context, c Cluster, state *cluster.State, selected []*ev
 
 // follow evaluates the steps in the order of a packet's path.
 func (e *evidence) follow() Path {
-	path := Path{Subject: e.port.Name()}
+	path := Path{Subject: e.port.Name(), AnswersFrom: answersFrom(e)}
+	omitted := map[string]bool{"routed": !e.usesBGP, "balancing": e.objects.balancing.Status == "", "network": !networkDrops(e)}
 	for _, step := range []struct {
 		name     string
 		evaluate func() finding
@@ -145,11 +154,12 @@ func (e *evidence) follow() Path {
 		{"firewall", e.firewall},
 		{"programmed", e.programmed},
 		{"servers", e.servers},
+		{"network", func() finding { return droppedByNetwork(e) }},
 		{"VIP on server", e.directServers},
 		{"last hop", e.lastHop},
 		{"return path", e.returnPath},
 	} {
-		if step.name == "routed" && !e.usesBGP || step.name == "balancing" && e.objects.balancing.Status == "" {
+		if omitted[step.name] {
 			continue
 		}
 		f := step.evaluate()

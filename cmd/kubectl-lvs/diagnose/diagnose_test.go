@@ -36,7 +36,9 @@ func (w *world) Ports(context.Context, *cluster.State, []cluster.Reporter, netip
 	return all, nil
 }
 
-func (w *world) Probe(_ context.Context, _ *cluster.State, from []cluster.Reporter, _ telemetry.Target) (map[cluster.Reporter]telemetry.Probe, []string) {
+func (w *world) Probe(
+	_ context.Context, _ *cluster.State, from []cluster.Reporter, _ telemetry.Target, _ telemetry.Senders,
+) (map[cluster.Reporter]telemetry.Probe, []string) {
 	all := map[cluster.Reporter]telemetry.Probe{}
 	for _, reporter := range from {
 		all[reporter] = *w.probes[reporter.Node]
@@ -109,7 +111,7 @@ func TestRun(t *testing.T) {
 		"a broken server is not a firewall": {func(w *world) {
 			w.probes["b"].Through, w.probes["a"].Servers[0].VIP, w.probes["a"].Firewall = telemetry.Silent, telemetry.Silent, &telemetry.Chain{Unreadable: true}
 		}, "VIPMissing"},
-		"packets vanish on the director":      {func(w *world) { w.probes["b"].Through = telemetry.Silent }, "DroppedBeforeIPVS"},
+		"forwarded packets vanish":            {func(w *world) { w.probes["b"].Through = telemetry.Silent }, "DroppedByNetwork"},
 		"a lone director has a suspect chain": {func(w *world) { delete(w.ports, "b"); w.probes["a"].Firewall = &telemetry.Chain{} }, "unknown"},
 		"a server routes the VIP back":        {func(w *world) { w.probes["a"].Servers[0].VIP = telemetry.RoutedBack }, "VIPMissing"},
 		"a SYN flood beside real clients":     {func(w *world) { w.probes["a"].Servers[0].Routed = telemetry.Handshakes{HalfOpen: 900, Completed: 1} }, "ok"},

@@ -10,7 +10,6 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
-	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
@@ -90,36 +89,6 @@ func (e *evidence) unannounced() finding {
 		fix(sectionNoDirector, "Resolve the directors' conditions", "kubectl describe directors")
 }
 
-// conflict detects a host outside the pool that answers for the VIP.
-func (e *evidence) conflict() (finding, bool) {
-	for i := range e.pool {
-		probe := e.probes[directorOn(e.pool[i].Name)]
-		for _, mac := range probe.Responders {
-			if !slices.ContainsFunc(e.pool, func(d v1alpha1.Director) bool {
-				return d.Status.MAC == mac || slices.ContainsFunc(d.Status.SecondaryInterfaces, func(i v1alpha1.SecondaryInterface) bool { return i.MAC == mac })
-			}) {
-				return e.foreignResponder(probe, mac), true
-			}
-		}
-		c := conditionOf(e.pool[i].Status.Conditions, v1alpha1.ConditionAddressConflict)
-		if len(e.probes) == 0 && reportsConflict(&e.pool[i].Status, e.target.VIP) {
-			return failure(CauseAddressConflict, "%s", c.Message).
-				fix(sectionTwoHosts, "Remove the VIP from that host", "ip address flush to %s", e.target.VIP), true
-		}
-	}
-	return finding{}, false
-}
-
-func (e *evidence) foreignResponder(probe telemetry.Probe, mac string) finding {
-	if i := slices.IndexFunc(probe.Servers, func(s telemetry.ServerProbe) bool { return s.MAC == mac }); i >= 0 && e.target.VIP.Is4() {
-		server := probe.Servers[i].Address.Addr()
-		return failure(CauseServerAnswersARP, "the real server %s (%s) answers ARP for the VIP, so clients can bypass the directors", server, mac).
-			fix(sectionTwoHosts, "Suppress ARP for addresses on lo, on "+server.String(), suppressARP)
-	}
-	return failure(CauseAddressConflict, "the host with the MAC address %s also answers for the VIP", mac).
-		fix(sectionTwoHosts, "Remove the VIP from that host", "ip address flush to %s", e.target.VIP)
-}
-
 func (e *evidence) seenByStandby() finding {
 	var blind []string
 	for i := range e.pool {
@@ -144,64 +113,10 @@ func (e *evidence) seenByStandby() finding {
 			fix(sectionToDirector, "Allow the VIP in the port security of the switch or hypervisor. Until then, try another director",
 				"kubectl lvs handover %s", e.active)
 	case e.port.Announced:
-		return found(OK, "%s announces the VIP; no standby could confirm that", e.active)
+		return found(Untested, "%s announces the VIP; no standby could confirm that", e.active)
 	default:
 		return found(Unknown, "the status names %s, but is stale if no director runs", e.active)
 	}
-}
-
-func (e *evidence) firewall() finding {
-	var details []string
-	if ranges := e.vs.Spec.SourceRanges; len(ranges) > 0 && !e.client.IsValid() {
-		details = append(details, "sourceRanges admits only some clients; test one with --from")
-	} else if len(ranges) > 0 && !iprange.ParseAll(ranges).Contains(e.client) {
-		return e.clientNotAllowed()
-	}
-	if f, filtered := filteredClients(e); filtered {
-		return f
-	}
-	reply, from := e.through()
-	probe, probed := e.probes[directorOn(e.active)]
-	// A connection also fails if the server that IPVS selects is broken.
-	ownPathWorks := len(e.inService(telemetry.RealServer)) > 0 && e.directServers().status != Failed && e.lastHop().status != Failed &&
-		e.returnPath().status != Failed
-	proxyWorks := e.port.Proxied && probe.Through == telemetry.Accepted
-	serversWork := ownPathWorks || proxyWorks
-	switch ready := e.condition(v1alpha1.ConditionReady); {
-	case reply == telemetry.Accepted:
-		return found(OK, "a connection from %s passes through %s", from, e.active).with(details...)
-	case failed(reply) && serversWork && e.port.Announced:
-		return e.dropped(probe.Firewall, fmt.Sprintf("a connection from %s through %s fails, although the servers accept connections", from, e.active))
-	case ready.Reason == v1alpha1.ReasonDroppedBeforeIPVS && (!probed || probe.Firewall != nil):
-		return e.dropped(probe.Firewall, ready.Message)
-	case e.active == "":
-		return found(Skipped, "no director is active")
-	case !probed:
-		return found(Unknown, "not tested; the status reports no dropped packets").with(details...)
-	case probe.Firewall != nil && !probe.Firewall.Unreadable:
-		return found(Unknown, "%s on %s appears to drop clients' packets", probe.Firewall.Name, e.active).with(probe.Firewall.Advice)
-	default:
-		return found(OK, "no nftables chain on %s drops clients' packets", e.active).with(details...)
-	}
-}
-
-func (e *evidence) clientNotAllowed() finding {
-	object, field := e.kubectl("patch"), "sourceRanges"
-	if e.vs.Labels[v1alpha1.LabelService] != "" {
-		object = fmt.Sprintf("kubectl -n %s patch service %s", e.vs.Namespace, e.vs.Spec.ServiceName)
-		field = "loadBalancerSourceRanges"
-	}
-	return failure(CauseClientNotAllowed, "%s does not contain the client %s", field, e.client).
-		fix(sectionToDirector, "Admit the client", `%s --type=json -p '[{"op":"add","path":"/spec/%s/-","value":"%s/%d"}]'`, object, field, e.client, e.client.BitLen())
-}
-
-func (e *evidence) dropped(chain *telemetry.Chain, observed string) finding {
-	f := failure(v1alpha1.ReasonDroppedBeforeIPVS, "%s", observed)
-	if chain == nil {
-		return f.fix(sectionToDirector, "Find the rule on "+e.active+" that drops packets for the VIP", "nft list ruleset")
-	}
-	return f.with(chain.Name+" drops them").
-		fix(sectionToDirector, "On each director's node, allow traffic to the VIPs", "%s", firewallCommand(chain))
 }
 
 func (e *evidence) programmed() finding {

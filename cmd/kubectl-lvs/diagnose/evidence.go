@@ -19,7 +19,7 @@ type evidence struct {
 	vs     *v1alpha1.VirtualServer
 	target telemetry.Target
 	client netip.Addr
-	// ports was read before the probes, and afterProbes, from agents only, after them.
+	// ports was read before the probes, and afterProbes after them.
 	ports, afterProbes cluster.Ports
 	probes             map[cluster.Reporter]telemetry.Probe
 	objects            objects
@@ -117,6 +117,7 @@ func (e *evidence) probed(server netip.AddrPort) telemetry.ServerProbe {
 	for i := range e.pool {
 		if other := probeOf(e.probes[directorOn(e.pool[i].Name)], server); result.MAC == "" && !result.Absent && other.MAC != "" {
 			other.Routed = result.Routed
+			other.OnLink = result.OnLink
 			return other
 		}
 	}
@@ -135,6 +136,19 @@ func (e *evidence) through() (reply telemetry.Reply, from string) {
 		}
 	}
 	return reply, from
+}
+
+// answersFrom returns a node whose connection to the VIP has reached a server, or "". Clients' handshakes do not
+// count, because they may precede a fault.
+func answersFrom(e *evidence) string {
+	// A director answers a standby's probe of a marked service itself.
+	if reply, from := e.through(); reply == telemetry.Accepted && !e.port.Marked {
+		return from
+	}
+	if e.port.Proxied && e.probes[directorOn(e.active)].Through == telemetry.Accepted {
+		return e.active
+	}
+	return ""
 }
 
 // failed reports whether a SYN was sent and not accepted.

@@ -30,14 +30,15 @@ func (e *evidence) remoteServers() finding {
 		case reply == telemetry.Accepted:
 			accepting++
 		case reply == telemetry.Refused && decisive:
-			return e.drain(server, failure(CauseNotListening, "%s refuses connections to port %d", nameOf(server), port), "Start the application, and add a health check")
+			return e.drain(server, failure(CauseNotListening, "%s refuses connections to port %d", nameOf(server), port),
+				startApplication(e.target.VIP))
 		case reply == telemetry.Silent && decisive:
 			return e.drain(server, failure(CauseServerUnreachable, "%s does not reply on port %d", nameOf(server), port), "Start the server, or open its firewall")
 		}
 	}
 	switch {
 	case !e.port.CanProbe():
-		return found(Skipped, "only a health check can test the servers of %s", e.port.Name())
+		return found(Untested, "only a health check can test the servers of %s", e.port.Name())
 	case accepting < min(len(servers), telemetry.MaxProbedServers):
 		return found(Unknown, "%d of %d servers could not be tested", len(servers)-accepting, len(servers))
 	default:
@@ -59,13 +60,12 @@ func (e *evidence) remoteReplies() (finding, bool) {
 		}
 	}
 	if i := slices.IndexFunc(e.port.Servers, func(s telemetry.Server) bool {
-		routed := e.probed(s.Address).Routed
-		return routed.HalfOpen >= minHalfOpen && routed.Completed == 0
+		return stalls(e.probed(s.Address).Routed)
 	}); i >= 0 {
 		return e.noReply("clients' connections to " + nameOf(&e.port.Servers[i]) + " do not complete their handshakes"), true
 	}
-	chain := e.probes[directorOn(e.active)].Firewall
-	if reply, from := e.through(); failed(reply) && (chain == nil || chain.Unreadable) {
+	reply, from := e.through()
+	if chain, _ := chainForStandby(e, from); failed(reply) && !drops(chain) {
 		return e.noReply("a connection from " + from + " through " + e.active + " fails"), true
 	}
 	return finding{}, false
@@ -88,7 +88,8 @@ func (e *evidence) noReply(observed string) finding {
 	if nat := e.vs.Spec.NAT; nat != nil && nat.ClientAddress == v1alpha1.ClientAddressMasqueraded {
 		return f.fix(sectionNAT, "Find the rule on "+e.active+" that drops forwarded replies", "nft list ruleset")
 	}
-	return f.fix(sectionNAT, "Route the server's replies through one of the pool's spec.gateways", "ip route replace default via GATEWAY")
+	return f.with(antiSpoofingHint).
+		fix(sectionNAT, "Route the server's replies through one of the pool's spec.gateways", "ip route replace default via GATEWAY")
 }
 
 // enableForwarding returns the command for the interface on which the replies of a port's servers arrive.

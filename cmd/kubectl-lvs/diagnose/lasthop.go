@@ -14,10 +14,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
-// minHalfOpen is the number of half-open connections, without any completed one, that indicates
-// lost replies. Fewer can be handshakes in progress.
-const minHalfOpen = 3
-
 // hop is the evidence about one node that forwards to its pods.
 type hop struct {
 	name string
@@ -82,6 +78,15 @@ func (h *hop) dropped() bool {
 	return failed(h.fromDirector.VIP) && !h.repliesLost() && h.counted && h.received > 0
 }
 
+// mayBeFiltered reports whether a NetworkPolicy could explain a connection that got no reply.
+func (h *hop) mayBeFiltered() bool {
+	return h.dropped() || h.silentToAgent() || stalls(h.fromDirector.Routed) || stalls(sum(h.fromDirector.Routed, h.fromDirector.OnLink))
+}
+
+func (h *hop) silentToAgent() bool {
+	return slices.ContainsFunc(h.fromAgent.Servers, func(s telemetry.ServerProbe) bool { return s.Direct == telemetry.Silent })
+}
+
 func (e *evidence) lastHop() finding {
 	hops := e.hops()
 	switch {
@@ -91,7 +96,7 @@ func (e *evidence) lastHop() finding {
 		return found(Skipped, "no pod is reached through its node")
 	}
 	var problems []finding
-	var untested []string
+	var untested, bypassed []string
 	for i := range hops {
 		h := &hops[i]
 		f, broken := e.brokenHop(h)
@@ -103,6 +108,10 @@ func (e *evidence) lastHop() finding {
 			problems = append(problems, f)
 		case h.fromDirector.VIP == "" && !h.counted && len(h.fromAgent.Servers) == 0:
 			untested = append(untested, h.name+" could not be tested")
+		case h.fromDirector.VIP == "" && h.silentToAgent() && policy != "":
+			untested = append(untested, "the pods on "+h.name+" do not answer its agent, but NetworkPolicy "+policy+" admits only some addresses")
+		case h.fromDirector.VIP == "":
+			bypassed = append(bypassed, "only its own agent has tested "+h.name+", which bypasses the node's firewall and network policies")
 		}
 	}
 	switch {
@@ -111,20 +120,24 @@ func (e *evidence) lastHop() finding {
 	case len(untested) > 0:
 		return found(Unknown, "%d of %d nodes reach their %s", len(hops)-len(untested), len(hops), backends(e.vs)).with(untested...)
 	case !e.port.CanProbe():
-		return found(OK, "%d nodes have rules for their %s; only a health check can test a %s port", len(hops), backends(e.vs), e.target.Protocol)
+		return found(Untested, "%d nodes have rules for their %s; only a health check can test a %s port",
+			len(hops), backends(e.vs), e.target.Protocol)
+	case len(bypassed) > 0:
+		return found(Untested, "no director could probe %d of %d nodes", len(bypassed), len(hops)).with(bypassed...).with(unusedTunnels(hops)...)
 	default:
-		return found(OK, "%d of %[1]d nodes reach their %s", len(hops), backends(e.vs)).with(unusedTunnels(hops)...)
+		return found(OK, "%d of %[1]d nodes reach their %s", len(hops), backends(e.vs))
 	}
 }
 
 func (e *evidence) notListening(h *hop, server *telemetry.Server) finding {
 	port := server.Address.Port()
+	loopback := loopbackOf(e.target.VIP)
 	if cluster.SelectedNode(server) != "" {
 		f := failure(CauseNotListening, "%s accepts no connection to port %d", nameOf(server), port)
-		return e.drain(server, f, "Make the application listen on the node's InternalIP")
+		return e.drain(server, f, "Make the application listen on the node's InternalIP, not only on "+loopback)
 	}
 	return failure(CausePodNotListening, "%s on %s is Ready, but accepts no connection to port %d", nameOf(server), h.name, port).
-		fix(sectionNode, "Compare the targetPort with the port that the pod listens on",
+		fix(sectionNode, "Compare the targetPort with the port that the pod listens on, and check that it does not listen only on "+loopback,
 			"kubectl -n %s describe pod %s", e.vs.Namespace, server.Pod)
 }
 
@@ -136,7 +149,7 @@ func (e *evidence) brokenHop(h *hop) (finding, bool) {
 		}
 		// A network policy may admit clients and drop the node's own connections.
 		reply := probeOf(h.fromAgent, pod.Address).Direct
-		silentToAll := reply == telemetry.Silent && h.fromDirector.VIP != telemetry.Accepted
+		silentToAll := reply == telemetry.Silent && h.fromDirector.VIP != telemetry.Accepted && e.objects.policies[pod.Pod] == ""
 		if reply == telemetry.Refused || silentToAll {
 			return e.notListening(h, pod), true
 		}
@@ -171,66 +184,4 @@ func (e *evidence) brokenHop(h *hop) (finding, bool) {
 			fix(sectionNode, "Restart the agent, which rewrites its rules",
 				"kubectl -n %s delete pod -l app.kubernetes.io/component=realserver --field-selector spec.nodeName=%s", e.state.Operator, h.name), true
 	}
-}
-
-func (e *evidence) returnPath() finding {
-	if f, lost := e.lostOnNode(); lost {
-		return f
-	}
-	if f, lost := e.remoteReplies(); lost && e.translatesOrTunnels() {
-		return f
-	}
-	replies, completed := 0, 0
-	for i := range e.port.Servers {
-		server := &e.port.Servers[i]
-		probe := e.probed(server.Address)
-		if probe.Routed.HalfOpen >= minHalfOpen && probe.Routed.Completed == 0 {
-			return failure(CauseNoReturnRoute, "clients behind a router recently opened %d connections to %s, and none acknowledged a reply", probe.Routed.HalfOpen, nameOf(server)).
-				fix(sectionReplies, "Give "+nameOf(server)+" a route to the clients through a router that accepts the VIP as a source", "ip route add CLIENTS via GATEWAY")
-		}
-		completed += probe.Routed.Completed
-		if probe.VIP == telemetry.Accepted {
-			replies++
-		}
-	}
-	switch {
-	case len(e.probes) == 0:
-		return found(Unknown, "not tested")
-	case completed > 0:
-		return found(OK, "clients behind a router recently completed %d handshakes", completed)
-	case e.tunnelsUntested():
-		return found(Unknown, "no connection has tested the tunnels; connect from behind a router, and try again")
-	case replies > 0:
-		return found(OK, "replies reach the directors' network; no client behind a router has connected recently")
-	default:
-		return found(Skipped, "no handshake could test it, and no loss is reported")
-	}
-}
-
-// lostOnNode detects a node whose pods' replies are lost, by a probe or else by the node's status.
-func (e *evidence) lostOnNode() (finding, bool) {
-	lost := func(node, observed string) (finding, bool) {
-		return failure(v1alpha1.ReasonAnswersLost, "%s: %s", node, observed).
-			fix(sectionReplies, "Allow the VIP as a source in the node's firewall, its network plugin and its switch port. Until then, drain the node",
-				"kubectl lvs drain node/%s", node), true
-	}
-	working := map[string]bool{}
-	for _, h := range e.hops() {
-		if h.repliesLost() {
-			return lost(h.name, "its "+backends(e.vs)+" reply, but the replies do not arrive")
-		}
-		if routed := h.fromDirector.Routed; h.tunneled && routed.HalfOpen >= minHalfOpen && routed.Completed == 0 {
-			return brokenTunnel(h.name, routed.HalfOpen), true
-		}
-		working[h.name] = h.fromDirector.VIP == telemetry.Accepted
-	}
-	for i := range e.state.RealServerNodes {
-		node := &e.state.RealServerNodes[i]
-		works, inService := working[node.Name]
-		listed := !e.isLive && slices.Contains(node.Status.VirtualServers, e.vs.Namespace+"/"+e.vs.Name)
-		if c := conditionOf(node.Status.Conditions, v1alpha1.ConditionConnectionsTracked); c.Reason == v1alpha1.ReasonAnswersLost && (listed || inService && !works) {
-			return lost(node.Name, c.Message)
-		}
-	}
-	return finding{}, false
 }

@@ -23,6 +23,8 @@ type objects struct {
 	policies map[string]string
 	// addressReady and balancing are conditions of the Service, if it is delegated or owns the VirtualServer.
 	addressReady, balancing metav1.Condition
+	// ports are those of the Service, if it owns the VirtualServer.
+	ports []corev1.ServicePort
 	// enable is the result of enableCommand, if no server is in service.
 	enable string
 	// clientNode is the result of filteredClientNode.
@@ -39,10 +41,11 @@ func readObjects(ctx context.Context, api client.Reader, vs *v1alpha1.VirtualSer
 			o.addressReady = conditionOf(service.Status.Conditions, v1alpha1.ConditionAddressReady)
 		}
 		if generated {
+			o.ports = service.Spec.Ports
 			o.balancing = conditionOf(service.Status.Conditions, v1alpha1.ConditionBalancingApplied)
 		}
 	}
-	if !slices.ContainsFunc(hops, func(h hop) bool { return h.dropped() }) {
+	if !slices.ContainsFunc(hops, func(h hop) bool { return h.mayBeFiltered() }) {
 		return o
 	}
 	var policies networkingv1.NetworkPolicyList
@@ -54,6 +57,21 @@ func readObjects(ctx context.Context, api client.Reader, vs *v1alpha1.VirtualSer
 		o.policies = ingressPolicies(policies.Items, pods.Items)
 	}
 	return o
+}
+
+// servicesOn returns the readable Services of the VirtualServers that a query selects.
+func servicesOn(ctx context.Context, api client.Reader, state *cluster.State, q Query) (services []corev1.Service) {
+	for i := range state.VirtualServers {
+		vs := &state.VirtualServers[i]
+		if !q.Selects(vs) || vs.Labels[v1alpha1.LabelService] == "" {
+			continue
+		}
+		var service corev1.Service
+		if api.Get(ctx, client.ObjectKey{Namespace: vs.Namespace, Name: vs.Spec.ServiceName}, &service) == nil {
+			services = append(services, service)
+		}
+	}
+	return services
 }
 
 // policyOf returns a NetworkPolicy that may admit clients to a node's pods, but not the director, or "".

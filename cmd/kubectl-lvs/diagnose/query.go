@@ -17,7 +17,7 @@ type Query struct {
 	// Namespace applies to VirtualServer and Service.
 	Namespace, VirtualServer, Service string
 	Target                            telemetry.Target
-	// Client is compared with sourceRanges.
+	// Client is compared with sourceRanges and the active director's firewall.
 	Client netip.Addr
 }
 
@@ -76,4 +76,12 @@ func (q Query) Covers(p *telemetry.Port) bool {
 	}
 	return (!q.Target.VIP.IsValid() || q.Target.VIP == p.VIP) &&
 		(contains(telemetry.PortRange{Protocol: p.Protocol, First: p.Port, Last: p.Port}) || slices.ContainsFunc(p.Ranges, contains))
+}
+
+// WhyCommand returns the command that diagnoses a subject. It quotes an IPv6 address in brackets, which a shell would expand.
+func WhyCommand(subject string) string {
+	if strings.Contains(subject, "[") {
+		subject = "'" + subject + "'"
+	}
+	return "kubectl lvs why " + subject
 }

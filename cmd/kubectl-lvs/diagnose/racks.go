@@ -47,10 +47,21 @@ func notAdjacent(e *evidence, f finding) finding {
 }
 
 func brokenTunnel(node string, halfOpen int) finding {
-	return failure(CauseTunnelBroken,
-		"clients recently opened %d connections through the tunnel to %s, and none acknowledged a reply", halfOpen, node).
-		fix(sectionNAT, "Allow IP protocols 4 and 41 to the node, and the VIP as a source from it. Until then, drain the node",
-			"kubectl lvs drain node/%s", node)
+	return allowTunnel(node, failure(CauseTunnelBroken,
+		"clients recently opened %d connections through the tunnel to %s, and none acknowledged a reply", halfOpen, node))
+}
+
+// silentTunnel explains a standby's failed connection to a node that directors cannot probe directly.
+func silentTunnel(e *evidence, h *hop, observed string) finding {
+	if h.counted && h.received > 0 {
+		return followWithTrace(e, failure(CauseHandshakesStall, "%s, although packets reach %s through its tunnel", observed, h.name))
+	}
+	return allowTunnel(h.name, failure(CauseTunnelBroken, "%s, and no packet is known to pass the tunnel to %s", observed, h.name))
+}
+
+func allowTunnel(node string, f finding) finding {
+	return f.fix(sectionNAT, "Allow IPIP (IP protocols 4 and 41) to the node, and the VIP as a source from it. Until then, drain the node",
+		"kubectl lvs drain node/%s", node)
 }
 
 func unusedTunnels(hops []hop) (details []string) {

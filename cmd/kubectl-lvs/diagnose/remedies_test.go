@@ -21,7 +21,7 @@ var remedies = map[string]string{
 	"no director runs":                  "kubectl -n lvs describe daemonsets,pods -l app.kubernetes.io/component=director",
 	"the standby gets no ARP reply":     "kubectl lvs handover a",
 	"a broken server is not a firewall": suppressARP + " && ip address add 192.0.2.1/32 dev lo",
-	"packets vanish on the director":    "nft list ruleset",
+	"forwarded packets vanish":          "kubectl get directors -o custom-columns=NODE:.metadata.name,INTERFACE:.status.interface,MAC:.status.mac",
 	"a server routes the VIP back":      suppressARP + " && ip address add 192.0.2.1/32 dev lo",
 	"NAT with a wrong gateway":          "ip route replace default via GATEWAY",
 	"NAT to a closed port":              "kubectl lvs drain -n shop --virtualserver web 192.0.2.9",
@@ -46,6 +46,8 @@ func (d drainedObject) Get(_ context.Context, key client.ObjectKey, into client.
 	}
 	return nil
 }
+
+func (drainedObject) List(context.Context, client.ObjectList, ...client.ListOption) error { return nil }
 
 func drain(object string) func(*world, *telemetry.Server) {
 	return func(w *world, server *telemetry.Server) {

@@ -13,12 +13,14 @@ const Troubleshooting = "https://github.com/lvs-operator/lvs-operator/blob/main/
 // Status is the result of a step, a path or a report.
 type Status string
 
-// The statuses. Only a step can be Skipped, which means that it does not apply.
+// The statuses. Only a step can be Skipped, which means that it does not apply, or Untested, which means that
+// no probe can test it on this site. Unlike Unknown, neither affects the status of the path.
 const (
-	OK      Status = "ok"
-	Failed  Status = "failed"
-	Unknown Status = "unknown"
-	Skipped Status = "skipped"
+	OK       Status = "ok"
+	Failed   Status = "failed"
+	Unknown  Status = "unknown"
+	Skipped  Status = "skipped"
+	Untested Status = "untested"
 )
 
 func worse(a, b Status) Status {
@@ -48,6 +50,10 @@ type Path struct {
 	Steps   []Step   `json:"steps"`
 	Problem *Problem `json:"problem,omitempty"`
 	Egress  bool     `json:"egress,omitempty"`
+	// AnswersFrom is the node from which a connection to the VIP has reached a server. Other clients can still fail.
+	AnswersFrom string `json:"answersFrom,omitempty"`
+	// Summary states the result in a sentence.
+	Summary string `json:"summary"`
 }
 
 // Step is one stage of a packet's path.
@@ -91,6 +97,8 @@ const (
 	CauseDroppedOnNode      = "DroppedOnNode"
 	CauseTunnelBroken       = "TunnelBroken"
 	CauseNoReturnRoute      = "NoReturnRoute"
+	CauseDroppedByNetwork   = "DroppedByNetwork"
+	CauseHandshakesStall    = "HandshakesStall"
 )
 
 // Sections of the troubleshooting page.
@@ -107,6 +115,7 @@ const (
 	sectionEgress     = "pods-do-not-connect-from-the-vip"
 	sectionReplies    = "replies-do-not-reach-the-client"
 
+	sectionNetwork     = "the-network-drops-forwarded-packets"
 	sectionReversePath = "a-firewall-drops-ipv6-traffic"
 )
 
@@ -149,6 +158,30 @@ func (f finding) with(details ...string) finding {
 func (p *Path) add(name string, f finding) {
 	p.Steps = append(p.Steps, Step{Name: name, Status: f.status, Observed: f.observed})
 	p.Status, p.Problem = worse(p.Status, f.status), f.problem
+	p.Summary = p.summarize()
+}
+
+// summarize says "answers" only if a connection has shown it, and then says from where.
+func (p *Path) summarize() string {
+	const untested = "no fault was found, but the steps with ? were not tested."
+	verb := "answer"
+	if p.Egress {
+		verb = "work"
+	}
+	switch {
+	case p.Status == Failed:
+		return fmt.Sprintf("%s does not %s: %s", p.Subject, verb, p.Problem.Cause)
+	case p.Status == Unknown && p.AnswersFrom != "":
+		return fmt.Sprintf("Unknown whether clients reach %s: %s does, but see the steps with ?.", p.Subject, p.AnswersFrom)
+	case p.Status == Unknown:
+		return fmt.Sprintf("Unknown whether %s %ss: %s", p.Subject, verb, untested)
+	case p.Egress:
+		return p.Subject + " works."
+	case p.AnswersFrom != "":
+		return fmt.Sprintf("%s answers from %s.", p.Subject, p.AnswersFrom)
+	default:
+		return fmt.Sprintf("No fault was found for %s, but no connection tested the whole path.", p.Subject)
+	}
 }
 
 func nameOf(server *telemetry.Server) string {

@@ -3,6 +3,7 @@ package diagnose
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -161,9 +162,12 @@ func (e *evidence) directServers() finding {
 	case accepting+plausible < min(len(servers), telemetry.MaxProbedServers):
 		return found(Unknown, "%d of %d servers could not be tested", len(servers)-accepting-plausible, len(servers))
 	case !e.port.CanProbe():
-		return found(OK, "%d of %d servers have the VIP; only a health check can test their %s port", plausible, len(servers), e.target.Protocol)
+		return found(Untested, "%d of %d servers have the VIP; only a health check can test their %s port",
+			plausible, len(servers), e.target.Protocol)
+	case plausible > 0:
+		return found(Untested, "%d of %d servers are up, but no director could send them a packet for the VIP", plausible, len(servers))
 	default:
-		return found(OK, "%d of %d servers accept a connection, and none answers ARP or NDP for the VIP", accepting+plausible, len(servers))
+		return found(OK, "%d of %d servers accept a connection, and none answers ARP or NDP for the VIP", accepting, len(servers))
 	}
 }
 
@@ -190,7 +194,7 @@ func (e *evidence) brokenServer(server *telemetry.Server, p telemetry.ServerProb
 		return drain(failure(CauseNotListeningOnVIP, "%s accepts connections to its own address, but refuses them for the VIP", name),
 			"Make the application listen on all addresses")
 	case p.VIP == telemetry.Refused, p.VIP == "" && p.Direct == telemetry.Refused:
-		return drain(failure(CauseNotListening, "%s refuses connections to port %d", name, e.target.Port), "Start the application, and add a health check")
+		return drain(failure(CauseNotListening, "%s refuses connections to port %d", name, e.target.Port), startApplication(e.target.VIP))
 	case p.VIP == telemetry.Silent && hasVIP, p.VIP == telemetry.Silent && p.Direct == telemetry.Silent:
 		return drain(failure(CauseDroppedOnServer, "%s is up, but does not reply on port %d", name, e.target.Port), "Open the port in the server's firewall")
 	case p.VIP == telemetry.Silent:
@@ -199,6 +203,18 @@ func (e *evidence) brokenServer(server *telemetry.Server, p telemetry.ServerProb
 	default:
 		return finding{}, false
 	}
+}
+
+// loopbackOf names the addresses on which a listener is useless for a VIP.
+func loopbackOf(vip netip.Addr) string {
+	if vip.Is6() {
+		return "::1 or IPv4 addresses"
+	}
+	return "127.0.0.1"
+}
+
+func startApplication(vip netip.Addr) string {
+	return "Start the application, check that it does not listen only on " + loopbackOf(vip) + ", and add a health check"
 }
 
 // drain completes a failure that only the server's administrator can repair.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -25,8 +26,8 @@ const (
 )
 
 // Probe implements export.Source. It takes about 3 s if a server does not reply.
-func (i *Inspector) Probe(ctx context.Context, port telemetry.Port) (result telemetry.Probe, err error) {
-	p, ready := prober{link: i.Link(port.VIP), port: &port}, false
+func (i *Inspector) Probe(ctx context.Context, port telemetry.Port, senders telemetry.Senders) (result telemetry.Probe, err error) {
+	p, ready := prober{link: i.Link(port.VIP), port: &port, senders: senders}, false
 	if p.link != nil {
 		p.origin, ready = p.link.Origin()
 	}
@@ -48,31 +49,76 @@ func (i *Inspector) Probe(ctx context.Context, port telemetry.Port) (result tele
 	}
 	wg.Go(func() { result.Through = p.through(ctx) })
 	result.ReversePath = p.link.ReversePath(port.Key())
-	var handshakes map[netip.Addr]telemetry.Handshakes
+	result.Interfaces = interfacesByMAC()
+	var routed, onLink map[netip.Addr]telemetry.Handshakes
 	if port.Announced {
-		// The chain only explains other evidence, so an unreadable firewall does not fail the probe.
-		result.Firewall, _ = p.link.Firewall(ctx, port.Key())
-		handshakes, err = i.Kernel.Handshakes(ctx, port.Key(), func(client netip.Addr) bool { return !p.onLink(client) })
+		result.Firewall, result.FirewallFor = p.firewall(ctx)
+		routed, onLink, err = p.handshakes(ctx, i.Kernel)
 	}
 	wg.Wait()
 	deliveries := i.deliveriesOf(port.VIP)
 	for n := range servers {
-		result.Servers[n].Routed = handshakes[deliveries.destinationOf(&servers[n])]
+		destination := deliveries.destinationOf(&servers[n])
+		result.Servers[n].Routed = routed[destination]
+		result.Servers[n].OnLink = onLink[destination]
 	}
 	return result, errors.Join(err, ctx.Err())
 }
 
+// interfacesByMAC has several names for an address that a bond, a bridge or a VLAN shares with its devices.
+func interfacesByMAC() map[string][]string {
+	links, _ := net.Interfaces() // The names only explain other evidence.
+	names := map[string][]string{}
+	for _, link := range links {
+		if mac := link.HardwareAddr.String(); mac != "" && link.Flags&net.FlagUp != 0 {
+			names[mac] = append(names[mac], link.Name)
+		}
+	}
+	return names
+}
+
 // prober holds the state of one Probe call.
 type prober struct {
-	link   *vipcheck.Link
-	origin vipprobe.Prober
-	port   *telemetry.Port
+	link    *vipcheck.Link
+	origin  vipprobe.Prober
+	port    *telemetry.Port
+	senders telemetry.Senders
 	// macs has an entry for each address that was requested by ARP or NDP.
 	macs map[netip.Addr][]ethernet.MAC
 }
 
 func (p *prober) onLink(addr netip.Addr) bool {
 	return slices.ContainsFunc(p.origin.Addresses, func(own netip.Prefix) bool { return own.Contains(addr) })
+}
+
+// firewall returns the chains that drop an unknown client, and each sender of the VIP's family.
+func (p *prober) firewall(ctx context.Context) (*telemetry.Chain, map[netip.Addr]*telemetry.Chain) {
+	var unknown netip.Addr
+	sources := []netip.Addr{unknown}
+	for _, addr := range append([]netip.Addr{p.senders.Client}, p.senders.Directors...) {
+		if addr.BitLen() == p.port.VIP.BitLen() {
+			sources = append(sources, addr)
+		}
+	}
+	// The chains only explain other evidence, so an unreadable firewall does not fail the probe.
+	bySource, _ := p.link.Firewall(ctx, p.port.Key(), sources)
+	forUnknown := bySource[unknown]
+	delete(bySource, unknown)
+	return forUnknown, bySource
+}
+
+// handshakes counts clients' connections by destination.
+func (p *prober) handshakes(ctx context.Context, kernel Kernel) (routed, onLink map[netip.Addr]telemetry.Handshakes, err error) {
+	// A director without a global IPv6 address probes from its link-local one.
+	isClient := func(addr netip.Addr) bool {
+		return !addr.IsLinkLocalUnicast() && !slices.Contains(p.senders.Directors, addr)
+	}
+	routed, err = kernel.Handshakes(ctx, p.port.Key(), func(addr netip.Addr) bool { return isClient(addr) && !p.onLink(addr) })
+	if err != nil {
+		return nil, nil, err
+	}
+	onLink, err = kernel.Handshakes(ctx, p.port.Key(), func(addr netip.Addr) bool { return isClient(addr) && p.onLink(addr) })
+	return routed, onLink, err
 }
 
 // resolve finds the hosts that answer for the VIP and for the servers on other nodes.

@@ -187,33 +187,57 @@ func peersReportDrops(view gossip.View, own net.HardwareAddr) bool {
 	return drops
 }
 
-// FindChain returns the first chain that appears to drop the packets of a service, or nil.
-func (c *Checker) FindChain(ctx context.Context, service netstate.ServiceKey) (*telemetry.Chain, error) {
-	found, err := c.firstChains(ctx, []netstate.ServiceKey{service})
-	return found[service], err
+// ChainsBySource returns, for each source, the first chain that appears to drop its packets for a service, or nil.
+// The zero Addr stands for a client that no rule names.
+func (c *Checker) ChainsBySource(
+	ctx context.Context, service netstate.ServiceKey, sources []netip.Addr,
+) (map[netip.Addr]*telemetry.Chain, error) {
+	packets := make([]firewall.Packet, len(sources))
+	for i, source := range sources {
+		packets[i] = c.packetFor(service)
+		packets[i].Source = source
+	}
+	all, err := c.cfg.Firewall.Drops(ctx, packets)
+	first := map[netip.Addr]*telemetry.Chain{}
+	for i, chains := range all {
+		// After an error, the lack of a chain does not show that the source is admitted.
+		if len(chains) > 0 || err == nil {
+			first[sources[i]] = describeFirst(chains, packets[i])
+		}
+	}
+	return first, err
 }
 
-// firstChains is FindChain for several services. It omits those that no chain drops.
+// firstChains returns the first chain that appears to drop the packets of each service. It omits those that no chain drops.
 func (c *Checker) firstChains(ctx context.Context, services []netstate.ServiceKey) (map[netstate.ServiceKey]*telemetry.Chain, error) {
-	view, packets := c.env.View(), make([]firewall.Packet, len(services))
+	packets := make([]firewall.Packet, len(services))
 	for i, service := range services {
-		packets[i] = firewall.Packet{
-			Interface: view.Placement.LinkOf(service.Key.Addr), VIP: service.Key.Addr, Protocol: service.Protocol, Port: service.Port, Tracked: !view.Pool.Guard,
-		}
+		packets[i] = c.packetFor(service)
 	}
 	all, err := c.cfg.Firewall.Drops(ctx, packets)
 	first := map[netstate.ServiceKey]*telemetry.Chain{}
 	for i, chains := range all {
 		if len(chains) > 0 {
-			first[services[i]] = &telemetry.Chain{
-				Name:       chains[0].String(),
-				Advice:     chains[0].Advice(packets[i]),
-				Command:    chains[0].Command(packets[i]),
-				Unreadable: chains[0].Legacy,
-			}
+			first[services[i]] = describeFirst(chains, packets[i])
 		}
 	}
 	return first, err
+}
+
+func (c *Checker) packetFor(service netstate.ServiceKey) firewall.Packet {
+	view := c.env.View()
+	return firewall.Packet{
+		Interface: view.Placement.LinkOf(service.Key.Addr), Tracked: !view.Pool.Guard,
+		VIP: service.Key.Addr, Protocol: service.Protocol, Port: service.Port,
+	}
+}
+
+func describeFirst(chains []firewall.Chain, packet firewall.Packet) *telemetry.Chain {
+	if len(chains) == 0 {
+		return nil
+	}
+	first := chains[0]
+	return &telemetry.Chain{Name: first.String(), Advice: first.Advice(packet), Command: first.Command(packet), Unreadable: first.Legacy}
 }
 
 func (c *Checker) findChains(ctx context.Context) map[netstate.ServiceKey]Dropped {

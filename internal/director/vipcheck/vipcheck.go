@@ -29,8 +29,8 @@ type Link struct {
 	Origin func() (vipprobe.Prober, bool)
 	// Connect connects to services on another host the way a client on the link does.
 	Connect func(context.Context, vipprobe.Prober, vipprobe.Director, []netstate.ServiceKey) ([]vipprobe.Result, error)
-	// Firewall returns the first chain of this node that appears to drop a service's packets, or nil.
-	Firewall func(context.Context, netstate.ServiceKey) (*telemetry.Chain, error)
+	// Firewall returns, for each source, the first chain of this node that appears to drop a service's packets, or nil.
+	Firewall func(context.Context, netstate.ServiceKey, []netip.Addr) (map[netip.Addr]*telemetry.Chain, error)
 	// ReversePath returns the filter of this node that drops traffic of a service, or the zero Filter.
 	ReversePath func(netstate.ServiceKey) telemetry.Filter
 }

@@ -157,7 +157,7 @@ func (m *Meter) Measure(ctx context.Context, ports []telemetry.Port) error {
 }
 
 // Probe implements export.Source. It connects to the pods' own addresses.
-func (m *Meter) Probe(ctx context.Context, port telemetry.Port) (telemetry.Probe, error) {
+func (m *Meter) Probe(ctx context.Context, port telemetry.Port, _ telemetry.Senders) (telemetry.Probe, error) {
 	result := telemetry.Probe{ForwardingDisabled: !m.forwards(port.VIP)}
 	// A pod need not listen on any particular port of a range.
 	if _, isRange := rangesOf(*m.endpoints.Load())[port.Key()]; isRange || !port.IsTCP() {

@@ -72,7 +72,7 @@ func (s *source) Measure(_ context.Context, ports []telemetry.Port) error {
 	return s.err
 }
 
-func (s *source) Probe(context.Context, telemetry.Port) (telemetry.Probe, error) {
+func (s *source) Probe(context.Context, telemetry.Port, telemetry.Senders) (telemetry.Probe, error) {
 	return telemetry.Probe{}, nil
 }
 

@@ -29,7 +29,7 @@ type Source interface {
 	// Measure sets the Traffic of the ports and of the servers that they list.
 	Measure(context.Context, []telemetry.Port) error
 	// Probe sends packets to a port's VIP and servers, and to no other address.
-	Probe(context.Context, telemetry.Port) (telemetry.Probe, error)
+	Probe(context.Context, telemetry.Port, telemetry.Senders) (telemetry.Probe, error)
 }
 
 // Handler serves telemetry.PortsPath and telemetry.ProbePath, and passes other requests to next. It rejects
@@ -114,11 +114,15 @@ func (h handler) probe(r *http.Request) (any, int, error) {
 	if err != nil {
 		return nil, http.StatusBadRequest, err
 	}
+	senders, err := telemetry.ParseSenders(r.URL.Query())
+	if err != nil {
+		return nil, http.StatusBadRequest, err
+	}
 	ports := h.source.Ports(target.VIP)
 	i := slices.IndexFunc(ports, func(p telemetry.Port) bool { return p.Target == target })
 	if i < 0 {
 		return nil, http.StatusConflict, fmt.Errorf("%s is not configured on this node", target)
 	}
-	result, err := h.source.Probe(r.Context(), ports[i])
+	result, err := h.source.Probe(r.Context(), ports[i], senders)
 	return result, http.StatusInternalServerError, err
 }

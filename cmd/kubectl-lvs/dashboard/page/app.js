@@ -37,7 +37,7 @@ async function diagnose(card) {
   const {port} = card;
   try {
     const report = await get('why?' + new URLSearchParams({namespace: port.namespace, name: port.virtualServer, target: targetOf(port)}));
-    card.why = {path: report.paths[0], time: Date.now()};
+    card.why = {path: report.paths[0], target: targetOf(port), time: Date.now()};
   } catch (error) {
     card.why = {message: `The diagnosis failed: ${error.message}`, time: Date.now()};
   }

@@ -77,13 +77,15 @@ export function graphs(samples) {
 }
 
 // diagnosis shows a path of kubectl lvs why, or a message.
-export function diagnosis({path, message, time}) {
+export function diagnosis({path, target, message, time}) {
   if (!path) return message ? el('div', 'why', el('p', 'muted', message)) : el('div');
   const {problem} = path;
-  const result = {ok: 'It answers.', unknown: 'No fault was found, but not every step was tested.'}[path.status];
+  const advice = problem ?? {remedy: 'If a client still fails, follow a real connection', command: `kubectl lvs why '${target}' --trace`};
+  const mark = ({status}) => badge(status === 'unknown' ? '?' : status, colors[status]);
   return el('div', 'why',
-    table([], path.steps.map(step => [badge(step.status), step.name, step.observed.map(line => el('div', '', line))])),
-    el('p', '', el('strong', '', result ?? `${problem.cause}. `), problem && [`${problem.remedy}: `, el('code', '', problem.command)]),
+    table([], path.steps.map(step => [mark(step), step.name, step.observed.map(line => el('div', '', line))])),
+    el('p', '', el('strong', '', path.summary)),
+    el('p', '', `${advice.remedy}: `, el('code', '', advice.command)),
     el('p', 'muted', `Tested at ${new Date(time).toLocaleTimeString([], {hour12: false})}. `,
       problem && Object.assign(el('a', '', 'Troubleshooting'), {href: problem.link, target: '_blank'})));
 }

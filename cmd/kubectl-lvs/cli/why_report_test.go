@@ -1,0 +1,28 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/diagnose"
+)
+
+func TestSuggestTrace(t *testing.T) {
+	for _, tc := range []struct {
+		subject string
+		status  diagnose.Status
+		want    string
+	}{
+		{"192.0.2.1:80", diagnose.OK, "kubectl lvs why 192.0.2.1:80 --trace\n"},
+		{"[2001:db8::1]:80", diagnose.OK, "kubectl lvs why '[2001:db8::1]:80' --trace\n"},
+		{"svc/web", diagnose.Unknown, "kubectl lvs why svc/web --trace -n shop\n"},
+		{"svc/web", diagnose.Failed, ""},
+	} {
+		q, _ := diagnose.ParseQuery(tc.subject, "shop")
+		var out strings.Builder
+		suggestTrace(&out, diagnose.Report{Status: tc.status, Paths: make([]diagnose.Path, 1)}, tc.subject, q)
+		if _, got, _ := strings.Cut(out.String(), "\n    "); got != tc.want {
+			t.Errorf("%s, %s: got %q, want %q", tc.subject, tc.status, got, tc.want)
+		}
+	}
+}

@@ -1,0 +1,127 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
+)
+
+func (e *evidence) firewall() finding {
+	var details []string
+	if ranges := e.vs.Spec.SourceRanges; len(ranges) > 0 && !e.client.IsValid() {
+		details = append(details, "sourceRanges admits only some clients; test one with --from")
+	} else if len(ranges) > 0 && !iprange.ParseAll(ranges).Contains(e.client) {
+		return e.clientNotAllowed()
+	}
+	if f, filtered := filteredClients(e); filtered {
+		return f
+	}
+	switch reply, from := e.through(); {
+	case reply == telemetry.Accepted:
+		return standbyPasses(e, from).with(details...)
+	case failed(reply) && e.port.Announced && serversStatus(e) != Failed && !networkDrops(e):
+		return standbyFails(e, from)
+	default:
+		return firewallRules(e).with(details...)
+	}
+}
+
+// serversStatus is the result of the probes behind IPVS. A standby's connection also fails if the selected server is broken.
+func serversStatus(e *evidence) Status {
+	if e.port.Proxied && e.probes[directorOn(e.active)].Through == telemetry.Accepted {
+		return OK
+	}
+	if _, lost := lostReplies(e); lost || len(e.inService(telemetry.RealServer)) == 0 {
+		return Failed
+	}
+	return worse(e.directServers().status, e.lastHop().status)
+}
+
+// standbyPasses evaluates a firewall that admits a standby. It may still drop clients.
+func standbyPasses(e *evidence, from string) finding {
+	passes := fmt.Sprintf("a connection from %s passes through %s", from, e.active)
+	chain, evaluated := chainFor(e, e.client)
+	if !drops(chain) {
+		return found(OK, "%s", passes)
+	}
+	forStandby, standbyEvaluated := chainForStandby(e, from)
+	forNeighbors, _ := chainFor(e, sendersOf(e).Client)
+	switch ready := e.condition(v1alpha1.ConditionReady); {
+	case ready.Reason == v1alpha1.ReasonDroppedBeforeIPVS:
+		return e.dropped(chain, passes+", but clients' packets do not")
+	case standbyEvaluated && drops(forStandby):
+		// The connection disproves the evaluation, so a rule that cannot be evaluated accepts packets.
+		return found(Untested, "%s, but %s may treat clients differently", passes, chain.Name).with(chain.Advice)
+	case evaluated:
+		return e.dropped(chain, fmt.Sprintf("%s, but packets from %s do not", passes, e.client))
+	case !drops(forNeighbors):
+		return found(OK, "%s", passes).with(chain.Name + " admits the directors' network, but not all clients; test one with --from")
+	default:
+		return found(Unknown, "%s, but %s appears to drop clients' packets", passes, chain.Name).
+			with(chain.Advice, "if it should admit only some clients, test one with --from")
+	}
+}
+
+// standbyFails evaluates a standby's failed connection that no later step explains.
+func standbyFails(e *evidence, from string) finding {
+	fails := fmt.Sprintf("a connection from %s through %s fails", from, e.active)
+	chain, _ := chainForStandby(e, from)
+	forClient, evaluated := chainFor(e, e.client)
+	hops := e.hops()
+	tunnel := slices.IndexFunc(hops, func(h hop) bool { return h.tunneled })
+	switch {
+	case drops(chain) && evaluated && !drops(forClient):
+		return found(Untested, "%s on %s drops the probes of %s, but admits %s", chain.Name, e.active, from, e.client)
+	case drops(chain):
+		return e.dropped(chain, fails)
+	case serversStatus(e) == Unknown, serversIgnore(e, from):
+		return found(Unknown, "%s, but the servers may admit only clients", fails)
+	case chain == nil && tunnel >= 0:
+		return silentTunnel(e, &hops[tunnel], fails)
+	default:
+		return e.dropped(chain, fails+", although the servers accept connections").
+			with("if no rule does, a switch or hypervisor drops the packets or their replies")
+	}
+}
+
+// firewallRules evaluates a firewall that no connection has tested.
+func firewallRules(e *evidence) finding {
+	_, probed := e.probes[directorOn(e.active)]
+	chain, _ := chainFor(e, e.client)
+	// Peers' failed probes make a director suspect iptables-legacy, also if the network drops them.
+	suspected := chain != nil && !networkDrops(e)
+	switch ready := e.condition(v1alpha1.ConditionReady); {
+	case ready.Reason == v1alpha1.ReasonDroppedBeforeIPVS && (!probed || suspected):
+		return e.dropped(chain, ready.Message)
+	case e.active == "":
+		return found(Skipped, "no director is active")
+	case !probed:
+		return found(Unknown, "not tested; the status reports no dropped packets")
+	case drops(chain):
+		return found(Unknown, "%s on %s appears to drop clients' packets", chain.Name, e.active).with(chain.Advice)
+	default:
+		return found(Untested, "no nftables chain on %s drops clients' packets, but no connection could confirm that", e.active)
+	}
+}
+
+func (e *evidence) clientNotAllowed() finding {
+	object, field := e.kubectl("patch"), "sourceRanges"
+	if e.vs.Labels[v1alpha1.LabelService] != "" {
+		object = fmt.Sprintf("kubectl -n %s patch service %s", e.vs.Namespace, e.vs.Spec.ServiceName)
+		field = "loadBalancerSourceRanges"
+	}
+	return failure(CauseClientNotAllowed, "%s does not contain the client %s", field, e.client).
+		fix(sectionToDirector, "Admit the client", `%s --type=json -p '[{"op":"add","path":"/spec/%s/-","value":"%s/%d"}]'`, object, field, e.client, e.client.BitLen())
+}
+
+func (e *evidence) dropped(chain *telemetry.Chain, observed string) finding {
+	f := failure(v1alpha1.ReasonDroppedBeforeIPVS, "%s", observed)
+	if chain == nil {
+		return f.fix(sectionToDirector, "Find the rule on "+e.active+" that drops packets for the VIP", "nft list ruleset")
+	}
+	return f.with(chain.Name+" drops them").
+		fix(sectionToDirector, "On each director's node, allow traffic to the VIPs", "%s", firewallCommand(chain))
+}

@@ -1,0 +1,67 @@
+package diagnose
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
+)
+
+// sendersOf returns the addresses for which the active director evaluates its firewall. Without a client, the
+// address of the directors' network stands for their neighbors: only a rule for the whole network admits it.
+func sendersOf(e *evidence) telemetry.Senders {
+	var senders telemetry.Senders
+	pool := e.state.Pool(e.vs.Spec.DirectorPoolName)
+	for i := range pool {
+		for _, own := range addressesOf(&pool[i], e.target.VIP) {
+			senders.Directors = append(senders.Directors, own.Addr())
+			if !senders.Client.IsValid() || own.Contains(e.target.VIP) {
+				senders.Client = own.Masked().Addr()
+			}
+		}
+	}
+	senders.Client = cmp.Or(e.client, senders.Client)
+	return senders
+}
+
+// addressesOf returns a director's addresses of a VIP's family.
+func addressesOf(d *v1alpha1.Director, vip netip.Addr) (addresses []netip.Prefix) {
+	texts := slices.Clone(d.Status.Addresses)
+	for _, link := range d.Status.SecondaryInterfaces {
+		texts = append(texts, link.Addresses...)
+	}
+	for _, text := range texts {
+		if own, _ := netip.ParsePrefix(text); own.Addr().BitLen() == vip.BitLen() {
+			addresses = append(addresses, own)
+		}
+	}
+	return addresses
+}
+
+// chainFor returns the active director's chain that drops a source, or nil. Unless the director has evaluated
+// that source, the result is for a client that no rule names.
+func chainFor(e *evidence, source netip.Addr) (chain *telemetry.Chain, evaluated bool) {
+	probe := e.probes[directorOn(e.active)]
+	if chain, evaluated = probe.FirewallFor[source]; evaluated {
+		return chain, true
+	}
+	return probe.Firewall, false
+}
+
+// chainForStandby is chainFor for the source of a standby's probes.
+func chainForStandby(e *evidence, node string) (chain *telemetry.Chain, evaluated bool) {
+	var addresses []netip.Prefix
+	if i := slices.IndexFunc(e.pool, func(d v1alpha1.Director) bool { return d.Name == node }); i >= 0 {
+		addresses = addressesOf(&e.pool[i], e.target.VIP)
+	}
+	if len(addresses) == 0 {
+		return chainFor(e, netip.Addr{})
+	}
+	besideVIP := slices.IndexFunc(addresses, func(own netip.Prefix) bool { return own.Contains(e.target.VIP) })
+	return chainFor(e, addresses[max(besideVIP, 0)].Addr())
+}
+
+// drops reports whether a chain was found by its rules, and is more than a suspect.
+func drops(chain *telemetry.Chain) bool { return chain != nil && !chain.Unreadable }
