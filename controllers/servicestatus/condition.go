@@ -59,6 +59,9 @@ func readyCondition(o observation) *metav1.Condition {
 	worst := slices.MaxFunc(results, func(a, b metav1.Condition) int { return cmp.Compare(severity(a), severity(b)) })
 	worst.Type = v1alpha1.ConditionServiceReady
 	worst.ObservedGeneration = o.service.Generation
+	if worst.Reason == v1alpha1.ReasonServicePortMismatch {
+		worst.Message = unresolvedTargetPort(o) + worst.Message
+	}
 	worst.Message = strings.ToValidUTF8(worst.Message[:min(len(worst.Message), maxMessageBytes)], "")
 	return &worst
 }

@@ -116,7 +116,9 @@ func (d *Desired) addDestinations(
 		if service.Protocol == netstate.UDP {
 			leaves = candidate.keepsUDPFlows(vs)
 		}
-		if candidate.out() && !leaves {
+		// An agent does not prepare a pod that lacks the ports, so the mismatch is the cause.
+		explainedByPort := mismatch != nil && server.Reason == v1alpha1.ReasonNotPrepared
+		if candidate.out() && !leaves && !explainedByPort {
 			d.Servers[key] = server
 			continue
 		}

@@ -37,7 +37,8 @@ func (c *candidate) targetPort(p parsed.Port, only bool) (uint16, *admission.Den
 	case 1:
 		return cmp.Or(numbers[0], p.Number), nil
 	case 0:
-		return 0, admission.Deny(v1alpha1.ReasonServicePortMismatch, "no port of the Service matches port %s by name or number; set its targetPort", p)
+		return 0, admission.Deny(v1alpha1.ReasonServicePortMismatch,
+			"no port of the Service's endpoint matches port %s by name or number; set its targetPort to a port of the pod", p)
 	default:
 		return 0, admission.Deny(v1alpha1.ReasonServicePortMismatch, "port %s is ambiguous, because the Service targets %s; set its targetPort",
 			p, endpointslice.Describe(ports))
