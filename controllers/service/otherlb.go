@@ -2,12 +2,15 @@ package service
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
@@ -50,8 +53,9 @@ func (c *Controller) checkOverwrites(ctx context.Context, view *serviceView) err
 	if err := c.Live.Get(ctx, view.name, &service); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("reading Service %s: %w", view.name, err)
 	}
+	writer := writerOf(&service)
 	return blockedError{ipam.Problem{Reason: ipam.ReasonAnotherLoadBalancer, Message: fmt.Sprintf(
-		"%s also assigns addresses to this Service: set the Service's loadBalancerClass, or remove that load balancer", writerOf(&service))}}
+		"%s also assigns addresses to this Service: %s", writer, removalAdvice(writer))}}
 }
 
 // recordStatus records a write of the Service's status, which replaced before.
@@ -66,15 +70,31 @@ func (c *Controller) recordStatus(view *serviceView, before corev1.LoadBalancerS
 	last.status = view.service.Status.LoadBalancer
 }
 
-// writerOf returns the field manager of the latest status write by another controller.
+// writerOf returns the field manager of the latest write of status.loadBalancer by another controller.
 func writerOf(service *corev1.Service) string {
 	name, last := "another controller", time.Time{}
 	for _, entry := range service.ManagedFields {
-		if entry.Subresource == "status" && entry.Manager != fieldManager && entry.Time != nil && !entry.Time.Time.Before(last) {
+		isRival := entry.Manager != fieldManager && ownsAddresses(entry.FieldsV1)
+		if isRival && entry.Time != nil && !entry.Time.Time.Before(last) {
 			name, last = entry.Manager, entry.Time.Time
 		}
 	}
 	return name
+}
+
+// ownsAddresses reports whether managed fields include status.loadBalancer. Other writers of the status only set conditions.
+func ownsAddresses(fields *metav1.FieldsV1) bool {
+	var owned map[string]map[string]any
+	return fields != nil && json.Unmarshal(fields.GetRawBytes(), &owned) == nil && owned["f:status"]["f:loadBalancer"] != nil
+}
+
+// removalAdvice says how to stop the load balancer with a field manager's name. It does not suggest a
+// loadBalancerClass, which cannot be added to an existing LoadBalancer.
+func removalAdvice(writer string) string {
+	if strings.HasPrefix(writer, "k3s") {
+		return "turn off ServiceLB by starting the K3s servers with --disable=servicelb"
+	}
+	return "remove that load balancer, or leave Services without a class to it with the chart value services.withoutClass=false"
 }
 
 // cleanupFinalizer is added to Services by cloud providers, such as those of k3s and kube-vip.
