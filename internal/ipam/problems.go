@@ -127,6 +127,9 @@ func shortage(s *Service, family Family, supplies []*supply) Problem {
 			hint = "; addresses of recently deleted Services are reserved for their namespaces"
 		}
 	}
+	if i := slices.IndexFunc(supplies, func(from *supply) bool { return from.unusable != "" }); i >= 0 {
+		hint += "; " + supplies[i].unusable
+	}
 	switch {
 	case len(exhausted) > 0 && len(unreached) > 0:
 		hint += "; no node is on the network of " + strings.Join(unreached, ", ")

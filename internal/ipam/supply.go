@@ -17,6 +17,8 @@ type supply struct {
 	// reachable is set if a node is on the network of any address. Unreachable is an address for which none is.
 	reachable   bool
 	unreachable netip.Addr
+	// unusable describes the first address that no Service may have, such as a node's.
+	unusable string
 }
 
 // newSupply lists the addresses that have no holder in the projected claims. It stops after enough
@@ -32,8 +34,12 @@ func (a Allocator) newSupply(source Source, family Family, projected map[netip.A
 			continue
 		}
 		s.reachable = true
+		owner := a.Reserved(addr)
+		if owner != "" && s.unusable == "" {
+			s.unusable = addr.String() + " is " + owner
+		}
 		switch {
-		case len(projected[addr].Holders) > 0, isEdge(addr), a.Occupied[addr], a.Reserved(addr) != "", len(a.Users(addr)) > 0:
+		case len(projected[addr].Holders) > 0, isEdge(addr), a.Occupied[addr], owner != "", len(a.Users(addr)) > 0:
 		case !projected[addr].isFree(a.Now):
 			s.reserved = append(s.reserved, addr)
 		case len(a.Claims[addr].Holders) > 0:
