@@ -59,6 +59,8 @@ type Network struct {
 	// Probe is the latest result.
 	Probe   NetworkProbe
 	Silence Silence
+	// ConnectedAt is when a router or the probed director last replied.
+	ConnectedAt time.Time
 }
 
 // Silence records since when consecutive probes went unanswered. A zero time means that the
@@ -100,6 +102,9 @@ func (n *Network) record(p NetworkProbe, pausedAt time.Time) bool {
 	trackSince(&s.IsolatedSince, p.isolated(), p.Start)
 	trackSince(&s.RoutersSince, p.missesRouters(), p.Start)
 	trackSince(&s.RouterReachedSince, p.Routers == RouterReplied, p.End)
+	if p.NodeReplied || p.Routers == RouterReplied {
+		n.ConnectedAt = p.End
+	}
 	n.Probe = p
 	return true
 }

@@ -78,8 +78,13 @@ func (v *View) holderIsCutOff() bool {
 // knowsItIsCutOff reports whether this standby has lost its routers and the holder, and has since seen renewals in which
 // the holder still had a router. That remains the best evidence if the API server fails too.
 func (f failureDetector) knowsItIsCutOff() bool {
+	if node, _ := f.lastActive(); node != f.lease.Holder {
+		return false // The renewals say nothing about a successor.
+	}
 	holder := f.reports.find(f.lease.Holder).Liveness
 	timeToReport := routerLossTimeout + routerReturnTime + f.duration
-	renewedSince := holder.Lost() && f.lease.ChangedAt.After(holder.LostAt.Add(timeToReport))
+	// Blocked gossip loses the holder long before its node stops replying.
+	cutOffAt := later(holder.LostAt, f.network.ConnectedAt)
+	renewedSince := holder.Lost() && f.lease.ChangedAt.After(cutOffAt.Add(timeToReport))
 	return renewedSince && !f.lease.RoutersLost && f.network.Probe.Routers == RoutersSilent && !f.network.Probe.NodeReplied
 }
