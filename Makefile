@@ -25,7 +25,7 @@ CLUSTER := $(GO) run ./hack/lab
 tool     = $$($(CLUSTER) tools $(1))
 
 # Packages whose tests need a kernel with IPVS: they run in two guests.
-KERNEL_PACKAGES_1 := ./internal/kernel ./internal/kernel/loopback ./internal/kernel/netdev ./internal/kernel/route ./internal/nftables/failstatic ./internal/nftables/guard ./internal/nftables/lasthop ./internal/flowcache/reconciler
+KERNEL_PACKAGES_1 := ./internal/kernel ./internal/kernel/loopback ./internal/kernel/netdev ./internal/kernel/route ./internal/nftables/failstatic ./internal/nftables/guard ./internal/nftables/lasthop ./internal/flowcache/reconciler ./internal/telemetry/capture
 KERNEL_PACKAGES_2 := ./internal/director/hosts/probe ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/l2/vipprobe ./internal/l2/announce ./internal/realserver ./internal/realserver/pods ./cmd/realserver ./test/rulesets ./test/modules
 # test/modules needs a guest of its own.
 SHARED_GUEST_PACKAGES := $(filter-out ./test/modules,$(KERNEL_PACKAGES_1) $(KERNEL_PACKAGES_2))

@@ -28,6 +28,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry/capture"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry/export"
 )
 
@@ -86,12 +87,17 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 		return listen.Serve(ctx, o.metrics, listen.Metrics("director", metrics.Registry, traffic))
 	})
 	group.Go(func() error {
-		return listen.Serve(ctx, o.health, export.Handler(traffic.Source, export.CapacityHandler(capacity, healthHandler(cluster.director))))
+		return listen.Serve(ctx, o.health, liveHandler(traffic.Source, healthHandler(cluster.director)))
 	})
 	if err := group.Wait(); err != nil {
 		return err
 	}
 	return cleanupIfRemoved(context.WithoutCancel(ctx), cluster.director, cluster.live, o.node, cluster.installation(cluster.live), log)
+}
+
+func liveHandler(source export.Source, next http.Handler) http.Handler {
+	next = export.TraceHandler(export.Tracer{Source: source, Capture: capture.Run}, next)
+	return export.Handler(source, export.CapacityHandler(capacity, next))
 }
 
 func liveData(o options, c *cluster, client *kernel.Client, log *slog.Logger) *export.Collector {

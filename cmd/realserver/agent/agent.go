@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -35,7 +36,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/pods"
+	"github.com/lvs-operator/lvs-operator/internal/realserver/podstate"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podtraffic"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry/capture"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry/export"
 )
 
@@ -183,7 +186,15 @@ func (c *cluster) runAll(ctx context.Context, node *repairer, loops ...func(cont
 		return listen.Serve(ctx, c.options.metrics, listen.Metrics("realserver", metrics.Registry, traffic))
 	})
 	group.Go(func() error {
-		return listen.Serve(ctx, c.options.health, export.Handler(source, export.EgressHandler(c.egress.Test, listen.Health(c.alive, c.ready))))
+		tracer := export.Tracer{Source: source, HasVIP: c.podHasVIP, Capture: capture.Run}
+		next := export.TraceHandler(tracer, listen.Health(c.alive, c.ready))
+		return listen.Serve(ctx, c.options.health, export.Handler(source, export.EgressHandler(c.egress.Test, next)))
 	})
 	return group.Wait()
+}
+
+// podHasVIP covers the pods with direct routing, which the traffic meter does not list.
+func (c *cluster) podHasVIP(vip netip.Addr) bool {
+	reports, _ := c.pods.Reports() // Without the runtime, the last reports still apply.
+	return slices.ContainsFunc(reports, func(r podstate.Report) bool { return slices.Contains(r.VIPs, vip) })
 }
