@@ -1,0 +1,204 @@
+package trace
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/diagnose"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
+)
+
+// Causes that only a trace reports. It shares others with package diagnose.
+const (
+	CauseNothingArrived      = "NothingArrived"
+	CauseAnsweredByOtherHost = "AnsweredByOtherHost"
+	CauseDroppedOnDirector   = "DroppedOnDirector"
+	CauseServerSilent        = "ServerSilent"
+	CauseAsymmetricRoute     = "AsymmetricRoute"
+	CausePacketsTooLarge     = "PacketsTooLarge"
+	CauseTransferStalled     = "TransferStalled"
+	CauseNotLocated          = "NotLocated"
+)
+
+const (
+	filtersClients = "An anti-spoofing filter of the switch or hypervisor drops the director's packets, which have the client's address as their source."
+	filtersVIP     = "An anti-spoofing filter of the switch or hypervisor drops packets from the VIP."
+	oneWayFirewall = "A stateful firewall or a router sees only one direction of the connection, and drops it."
+)
+
+func problem(cause string, likely ...string) *Problem {
+	return &Problem{Problem: diagnose.Problem{Cause: cause, Link: diagnose.Troubleshooting + "#read-a-trace"}, LikelyCauses: likely}
+}
+
+// also adds a likely cause if it applies.
+func (p *Problem) also(applies bool, likely string) *Problem {
+	if applies {
+		p.LikelyCauses = append(p.LikelyCauses, likely)
+	}
+	return p
+}
+
+// next sets the command. Its arguments must be addresses, numbers or validated object names.
+func (p *Problem) next(remedy, command string, args ...any) *Problem {
+	p.Remedy = remedy
+	p.Command = fmt.Sprintf(command, args...)
+	return p
+}
+
+func (p *Problem) nextNeighbor(e *evidence) *Problem {
+	return p.next("On the client or its router, compare the VIP's MAC address with the active Director's status.mac", "ip neighbor show %s", e.target.VIP)
+}
+
+func (p *Problem) nextTrace(e *evidence, remedy string) *Problem {
+	return p.next(remedy, "kubectl lvs why '%s' --trace --from ADDRESS", e.target)
+}
+
+func nothingArrived(e *evidence, othersArrive bool) *Problem {
+	isOnLink := e.sharesNetwork(e.client, e.target.VIP)
+	p := problem(CauseNothingArrived).
+		also(isOnLink, "Wi-Fi, a VLAN or a switch's filter keeps the client's packets, or its ARP or NDP requests, from the director.").
+		also(isOnLink, "The client has another host's MAC address for the VIP.").
+		also(e.usesBGP, "The router's BGP import policy rejects the VIP's route.").
+		also(!isOnLink, "A router or a firewall blocks the client, or has no route to the VIP.").
+		also(othersArrive, "NAT changes the client's address to one of those that arrived.").
+		also(true, "The client's own firewall, VPN or routes keep the packets from the network.")
+	switch {
+	case isOnLink:
+		return p.nextNeighbor(e)
+	case othersArrive:
+		return p.nextTrace(e, "Trace the address that NAT uses, or a client on the directors' network")
+	default:
+		return p.next("On the client, find the last router that replies", "traceroute -n %s", e.target.VIP)
+	}
+}
+
+func notResolved(e *evidence, r telemetry.Resolution) *Problem {
+	if r.Replies == 0 {
+		return problem(diagnose.CauseNotResolved, "No director announces the VIP on "+r.Interface+".").
+			next("Compare that interface with the directors'", "kubectl get directors -o wide")
+	}
+	return problem(diagnose.CauseNotResolved, "ARP inspection or port security drops the director's replies.", "Another host answers for the VIP too.").
+		also(r.Requests == 1, "A filter of the switch or hypervisor drops packets for the VIP.").
+		nextNeighbor(e)
+}
+
+func answeredByOtherHost(e *evidence) *Problem {
+	p := problem(CauseAnsweredByOtherHost, "Another host has the VIP.", "A proxy, a VPN, a firewall or kube-proxy intercepts this machine's connections.")
+	if len(e.others()) > 0 && !e.sharesNetwork(e.client, e.target.VIP) {
+		return p.also(true, "NAT changes this machine's address and port.").nextTrace(e, "Trace the address that NAT uses")
+	}
+	return p.nextNeighbor(e)
+}
+
+func notLocated(e *evidence, reason string) *Problem {
+	return problem(CauseNotLocated, reason).nextTrace(e, "Resolve any warnings, and trace a client outside the cluster")
+}
+
+func acknowledgmentLost(r *route) *Problem {
+	return problem(CauseAsymmetricRoute, oneWayFirewall).
+		next("On "+cmp.Or(r.last.node, r.e.nameOf(r.server))+", check that replies take the requests' router", "ip route get %s", r.client.Addr())
+}
+
+func droppedOnDirector(r *route) *Problem {
+	isFirstPacket := len(forwarded(r.director)) == 0
+	return problem(CauseDroppedOnDirector, "The firewall of "+r.director.node+" drops or rejects the client's packets.").
+		also(isFirstPacket, "The port has no server in service, or its server does not answer ARP or NDP.").
+		also(isFirstPacket, "The source ranges or the connection limit exclude the client.").
+		also(isFirstPacket, "The node has no route to the client, so its reverse path filter drops them.").
+		next("On "+r.director.node+", look for the rule", "nft list ruleset")
+}
+
+func droppedByNetwork(r *route) *Problem {
+	isTunneled := slices.ContainsFunc(forwarded(r.director), func(p telemetry.Packets) bool { return p.Tunneled })
+	isFirstPacket := len(r.delivered()) == 0
+	return problem(diagnose.CauseDroppedByNetwork).
+		also(isTunneled, "A firewall between the nodes blocks the tunnel, which uses the IP protocols 4 and 41.").
+		also(!isTunneled && isFirstPacket, filtersClients).
+		also(!isFirstPacket, "A stateful filter of the hypervisor drops the director's packets, because replies bypass the director.").
+		next("Let the network pass these packets from "+r.director.node+", and trace again", "%s", r.command())
+}
+
+// command repeats the trace.
+func (r *route) command() string {
+	command := fmt.Sprintf("kubectl lvs why '%s' --trace", r.e.target)
+	if r.e.own == nil {
+		command += " --from " + r.e.client.String()
+	}
+	return command
+}
+
+func droppedOnNode(r *route) *Problem {
+	return problem(diagnose.CauseDroppedOnNode,
+		"A NetworkPolicy does not admit "+r.client.Addr().String()+". Pods see the client's address.",
+		"The firewall of "+r.last.node+" does not forward to pods, or IP forwarding is off.",
+		"The node has no route to the pod or to the client, or its conntrack table is full.").
+		next("Start with the policies", "kubectl -n %s describe networkpolicies", r.e.namespace)
+}
+
+// noAnswer covers a request that was last seen on its way to the server.
+func noAnswer(r *route) *Problem {
+	refused := len(r.e.everywhere(r.client).toClient().of(refusals...)) > 0 || r.e.own != nil && r.e.own.refused
+	server := r.e.nameOf(r.server)
+	isHidden := r.delivery == byDirector && len(forwarded(r.director)) == 0
+	p := problem(CauseServerSilent).
+		also(r.delivery == toHost, "The server lacks the VIP or the tunnel, or has no route to the client.").
+		also(r.delivery == toHost, filtersClients).
+		also(r.delivery == toHost, filtersVIP).
+		also(r.usesNAT() && !isHidden, "The server's route to the client does not use the pool's gateway.").
+		also(true, "A firewall or a policy at the server drops the client's packets, or the application is overloaded.")
+	if refused {
+		p = problem(diagnose.CauseNotListening,
+			"The application does not listen on the target port, or listens only on 127.0.0.1, another address or the other IP family.",
+			"A firewall at the server rejects the client.")
+	}
+	p.also(r.last.node != "" && !r.seesServer(), "The firewall of "+r.last.node+" stops the packets.")
+	switch pod := r.e.servers[r.server].pod; {
+	case r.e.proxied:
+		return p.also(true, "kube-proxy has no working endpoint.").next("Check the Service's endpoints", "kubectl -n %s get endpointslices", r.e.namespace)
+	case pod != "":
+		return p.next("Compare the targetPort with the pod's port", "kubectl -n %s describe pod %s", r.e.namespace, pod)
+	case refused:
+		return p.next("List the listening sockets on "+server, "ss -lntup")
+	case isHidden:
+		return p.next("Watch the packets on "+r.director.node, "tcpdump -eni any port %d", r.e.target.Port)
+	default:
+		return p.next("Watch the client's packets on "+server, "tcpdump -eni any host %s", r.client.Addr())
+	}
+}
+
+func replyDroppedOnNode(r *route) *Problem {
+	return problem(v1alpha1.ReasonAnswersLost,
+		r.last.node+" has no route to the client, or its next hop does not answer.",
+		"Its firewall or network plugin drops the replies, or changes their source.").
+		next("Check the route on "+r.last.node, "ip route get %s", r.client.Addr())
+}
+
+// replyMissing covers a SYN-ACK that the client did not get, after no earlier gap.
+func replyMissing(r *route) *Problem {
+	replies := r.replies().of(telemetry.SYNACK)
+	switch {
+	case r.delivery == toHost:
+		return noAnswer(r)
+	case len(replies) == 0:
+		return notLocated(r.e, incompleteCapture)
+	case r.isAsymmetric():
+		route := "Replies leave through " + strings.Join(replies.interfaces(), ", ") + ", and a router on that network drops them."
+		return problem(CauseAsymmetricRoute, route).
+			next("On "+r.last.node+", route replies through the VIP's network. This shows the present route", "ip route get %s", r.client.Addr())
+	default:
+		return problem(v1alpha1.ReasonAnswersLost, filtersVIP, oneWayFirewall, "The client's own firewall or reverse path filter drops the replies.").
+			next("Check the route on "+r.last.node+", and then the filters along it", "ip route get %s", r.client.Addr())
+	}
+}
+
+func transferStalled(r *route, isLarge bool) *Problem {
+	const lost = "A firewall or NAT has forgotten the connection, or one end is gone."
+	if !isLarge {
+		return problem(CauseTransferStalled, lost).next("Trace a new connection", "%s", r.command())
+	}
+	return problem(CausePacketsTooLarge, "A link has a smaller MTU than its neighbors, or a firewall drops the ICMP errors that report it.", lost).
+		next("Find the path's MTU on "+cmp.Or(r.last.node, r.director.node), "tracepath -n %s", r.client.Addr())
+}
