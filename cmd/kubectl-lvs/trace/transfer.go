@@ -22,7 +22,7 @@ func evaluateTransfer(r *route, hops []diagnose.Step) outcome {
 	// A director that sees no replies cannot know whether the last retransmission succeeded.
 	arrived := len(r.delivered().of(telemetry.Data)) > 0 && r.last.flow.MissingBytes == 0
 	acknowledged := arrived && stalledBytes(r.last, r.delivered()) == 0
-	isObserved := r.last.complete || r.delivery == toHost
+	isObserved := r.last.complete || r.last.node == ""
 	if bytes := stalledBytes(r.director, arrivals(r.director)); bytes > 0 && isObserved && !acknowledged {
 		return stalled(bytes, "the client retransmits a packet of %d bytes, which reaches %s", bytes, r.director.node)
 	}
