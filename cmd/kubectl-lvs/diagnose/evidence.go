@@ -131,7 +131,11 @@ func (e *evidence) through() (reply telemetry.Reply, from string) {
 	}
 	for i := range e.pool {
 		node := e.pool[i].Name
-		if got := e.probes[directorOn(node)].Through; node != e.active && got != "" && reply != telemetry.Accepted {
+		got := e.probes[directorOn(node)].Through
+		if got == telemetry.Silent && mayDropOwnProbe(e, &e.pool[i]) {
+			continue
+		}
+		if node != e.active && got != "" && reply != telemetry.Accepted {
 			reply, from = got, node
 		}
 	}

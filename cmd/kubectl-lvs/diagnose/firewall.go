@@ -93,8 +93,9 @@ func firewallRules(e *evidence) finding {
 	chain, _ := chainFor(e, e.client)
 	// Peers' failed probes make a director suspect iptables-legacy, also if the network drops them.
 	suspected := chain != nil && !networkDrops(e)
+	trustsStatus := !probed || suspected
 	switch ready := e.condition(v1alpha1.ConditionReady); {
-	case ready.Reason == v1alpha1.ReasonDroppedBeforeIPVS && (!probed || suspected):
+	case ready.Reason == v1alpha1.ReasonDroppedBeforeIPVS && trustsStatus:
 		return e.dropped(chain, ready.Message)
 	case e.active == "":
 		return found(Skipped, "no director is active")
@@ -114,7 +115,8 @@ func (e *evidence) clientNotAllowed() finding {
 		field = "loadBalancerSourceRanges"
 	}
 	return failure(CauseClientNotAllowed, "%s does not contain the client %s", field, e.client).
-		fix(sectionToDirector, "Admit the client", `%s --type=json -p '[{"op":"add","path":"/spec/%s/-","value":"%s/%d"}]'`, object, field, e.client, e.client.BitLen())
+		fix(sectionToDirector, "Admit the client", `%s --type=json -p '[{"op":"add","path":"/spec/%s/-","value":"%s/%d"}]'`,
+			object, field, e.client, e.client.BitLen())
 }
 
 func (e *evidence) dropped(chain *telemetry.Chain, observed string) finding {

@@ -18,7 +18,8 @@ func networkDrops(e *evidence) bool {
 		return false
 	}
 	chain, _ := chainForStandby(e, from)
-	passesFirewall := chain == nil || chain.Unreadable && scheduledDuringProbes(e)
+	passesLegacyRules := !drops(chain) && scheduledDuringProbes(e)
+	passesFirewall := chain == nil || passesLegacyRules
 	reachesServer := slices.ContainsFunc(e.probes[directorOn(e.active)].Servers, func(s telemetry.ServerProbe) bool {
 		return s.VIP == telemetry.Accepted
 	})
@@ -38,7 +39,8 @@ func serversIgnore(e *evidence, standby string) bool {
 }
 
 func droppedByNetwork(e *evidence) finding {
-	const allow = "Let the directors' ports send from any source address, in the anti-spoofing filter (port security) of the switch or hypervisor"
+	const allow = "Let the directors' ports send from any source address, " +
+		"in the anti-spoofing filter (port security) of the switch or hypervisor"
 	_, from := e.through()
 	f := failure(CauseDroppedByNetwork, "the servers answer %s, but not a connection that it forwards for %s", e.active, from).
 		with("directors forward packets with the client's source address, which an anti-spoofing filter drops")

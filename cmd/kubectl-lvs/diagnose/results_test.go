@@ -28,6 +28,7 @@ func wantResults(t *testing.T, cases []siteCase) {
 
 func TestAntiSpoofingFilter(t *testing.T) {
 	legacy := func(s *site) { s.probes["a"].Firewall = &telemetry.Chain{Unreadable: true} }
+	onStandby := func(s *site) { s.state.Directors[1].Status.Addresses[0] = "192.0.2.9/24" }
 	schedules := func(s *site) { s.schedules = true }
 	wantResults(t, []siteCase{
 		{"hosts", []change{silentThrough}, "DroppedByNetwork", "any source address"},
@@ -38,6 +39,7 @@ func TestAntiSpoofingFilter(t *testing.T) {
 		{"iptables-legacy passes", []change{silentThrough, legacy, schedules}, "DroppedByNetwork", ""},
 		{"iptables-legacy drops", []change{silentThrough, legacy}, "DroppedBeforeIPVS", ""},
 		{"the server refuses the standby", []change{serverIgnores("b")}, "unknown", "may admit only clients"},
+		{"the pod is on the standby", []change{withPod, onStandby, silentThrough}, "ok", "no connection tested"},
 		{"only clients show it", []change{halfOpen(0, 3)}, "HandshakesStall", "anti-spoofing"},
 	})
 }

@@ -84,8 +84,8 @@ func stalledHandshakes(e *evidence, server *telemetry.Server, probe telemetry.Se
 	if onOtherHost && probe.OnLink.Completed == 0 {
 		hints = append(hints, antiSpoofingHint)
 	}
-	answersNeighbors := probe.OnLink.Completed > 0 || probe.VIP == telemetry.Accepted && probe.OnLink.HalfOpen == 0
-	if answersNeighbors {
+	onlyRoutedFail := probe.VIP == telemetry.Accepted && probe.OnLink.HalfOpen == 0
+	if onlyRoutedFail || probe.OnLink.Completed > 0 {
 		return failure(CauseNoReturnRoute, "clients behind a router "+opened, probe.Routed.HalfOpen, name).with(hints...).
 			fix(sectionReplies, "Give "+name+" a route to the clients through a router that accepts the VIP as a source",
 				"ip route add CLIENTS via GATEWAY")
@@ -130,7 +130,10 @@ func (e *evidence) lostOnNode() (finding, bool) {
 		node := &e.state.RealServerNodes[i]
 		works, inService := working[node.Name]
 		listed := !e.isLive && slices.Contains(node.Status.VirtualServers, e.vs.Namespace+"/"+e.vs.Name)
-		if c := conditionOf(node.Status.Conditions, v1alpha1.ConditionConnectionsTracked); c.Reason == v1alpha1.ReasonAnswersLost && (listed || inService && !works) {
+		unconfirmed := inService && !works
+		trustsStatus := listed || unconfirmed
+		c := conditionOf(node.Status.Conditions, v1alpha1.ConditionConnectionsTracked)
+		if c.Reason == v1alpha1.ReasonAnswersLost && trustsStatus {
 			return lost(node.Name, c.Message)
 		}
 	}

@@ -44,7 +44,8 @@ func addressesOf(d *v1alpha1.Director, vip netip.Addr) (addresses []netip.Prefix
 // that source, the result is for a client that no rule names.
 func chainFor(e *evidence, source netip.Addr) (chain *telemetry.Chain, evaluated bool) {
 	probe := e.probes[directorOn(e.active)]
-	if chain, evaluated = probe.FirewallFor[source]; evaluated {
+	chain, evaluated = probe.FirewallFor[source]
+	if evaluated {
 		return chain, true
 	}
 	return probe.Firewall, false
@@ -61,6 +62,16 @@ func chainForStandby(e *evidence, node string) (chain *telemetry.Chain, evaluate
 	}
 	besideVIP := slices.IndexFunc(addresses, func(own netip.Prefix) bool { return own.Contains(e.target.VIP) })
 	return chainFor(e, addresses[max(besideVIP, 0)].Addr())
+}
+
+// mayDropOwnProbe reports whether IPVS can send a standby's probe back to it, because it has a server. A director
+// drops incoming packets that have its own address as the source, so a missing reply then shows no fault.
+func mayDropOwnProbe(e *evidence, standby *v1alpha1.Director) bool {
+	isServer := func(own netip.Prefix) bool {
+		return slices.ContainsFunc(e.port.Servers, func(s telemetry.Server) bool { return s.Weight > 0 && s.Address.Addr() == own.Addr() })
+	}
+	chain, _ := chainForStandby(e, standby.Name)
+	return !drops(chain) && slices.ContainsFunc(addressesOf(standby, e.target.VIP), isServer)
 }
 
 // drops reports whether a chain was found by its rules, and is more than a suspect.
