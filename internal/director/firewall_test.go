@@ -146,3 +146,40 @@ func TestCountersExistOnlyForVIPsThatAChainMayDrop(t *testing.T) {
 		}
 	})
 }
+
+func TestFirewallThatAdmitsPeersIsReportedWithoutImpairing(t *testing.T) {
+	for name, tc := range map[string]struct {
+		admitted uint64
+		want     bool
+	}{
+		"it admits only nodes":          {0, true},
+		"it has admitted other clients": {1, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n, w := newNode(11), &fakeGossip{}
+				n.chains = []firewall.Chain{{Family: "ip", Table: "filter", Name: "INPUT"}}
+				p := startGossiping(t, n, w, &fakeLeases{}, t.TempDir())
+				p.Join(pool())
+				p.SetGossipKeys([][]byte{keylist.NewKey()})
+				p.plan(vip1)
+				advance(5 * time.Second)
+				peer := gossip.Member{Node: "lb-2", Liveness: statetest.Alive, State: gossip.State{Reaches: []gossip.Reach{{MAC: ownMAC}}}}
+				w.set(func(w *fakeGossip) { w.view = gossip.View{Members: []gossip.Member{peer}} })
+				n.arrive(tc.admitted, tc.admitted)
+				for range 8 {
+					n.arrive(10, 0)
+					advance(selfcheck.CountInterval)
+				}
+				if dropped := p.Dropped(vip1.Addr); (len(dropped) > 0) != tc.want {
+					t.Errorf("dropped: %v, want %t", dropped, tc.want)
+				}
+				w.set(func(w *fakeGossip) {
+					if w.state.Impaired {
+						t.Error("the director is impaired, so a scan could move its VIPs")
+					}
+				})
+			})
+		})
+	}
+}
