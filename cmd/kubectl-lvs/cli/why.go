@@ -27,7 +27,7 @@ Networks can treat clients differently from directors. With --trace, this machin
 connection, and the nodes report where they saw its packets. With --from as well, it sends
 nothing, and the nodes observe that client's own attempts, which covers UDP and stalled transfers.
 
-Exit status: 0 the VIP answers; 1 some or all connections fail; 2 unknown.`,
+Exit status: 0 no fault was found; 1 some or all connections fail; 2 unknown.`,
 		Example: `  kubectl lvs why 192.168.11.200:80
   kubectl lvs why svc/web -n shop --trace
   kubectl lvs why 192.168.11.200:53/UDP --trace --from 203.0.113.7`,

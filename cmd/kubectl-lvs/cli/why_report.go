@@ -9,29 +9,37 @@ import (
 )
 
 func printReport(out io.Writer, report diagnose.Report) {
-	marks := map[diagnose.Status]string{
-		diagnose.OK: "ok", diagnose.Failed: "FAIL", diagnose.Unknown: "?", diagnose.Skipped: "-", diagnose.Untested: "untested",
-	}
 	for i, path := range report.Paths {
 		if i > 0 {
 			fmt.Fprintln(out)
 		}
-		var rows [][]string
-		for _, step := range path.Steps {
-			rows = append(rows, []string{marks[step.Status], step.Name, step.Observed[0]})
-			for _, detail := range step.Observed[1:] {
-				rows = append(rows, []string{"", "", "  " + detail})
-			}
-		}
-		printTable(out, rows)
+		printSteps(out, path.Steps)
 		fmt.Fprintln(out)
 		printLine(out, "%s", path.Summary)
 		if path.Problem != nil {
-			printLine(out, "%s:", path.Problem.Remedy)
-			printLine(out, "    %s", path.Problem.Command)
-			printLine(out, "See %s", path.Problem.Link)
+			printRemedy(out, path.Problem)
 		}
 	}
+}
+
+func printSteps(out io.Writer, steps []diagnose.Step) {
+	marks := map[diagnose.Status]string{
+		diagnose.OK: "ok", diagnose.Failed: "FAIL", diagnose.Unknown: "?", diagnose.Skipped: "-", diagnose.Untested: "untested",
+	}
+	var rows [][]string
+	for _, step := range steps {
+		rows = append(rows, []string{marks[step.Status], step.Name, step.Observed[0]})
+		for _, detail := range step.Observed[1:] {
+			rows = append(rows, []string{"", "", "  " + detail})
+		}
+	}
+	printTable(out, rows)
+}
+
+func printRemedy(out io.Writer, problem *diagnose.Problem) {
+	printLine(out, "%s:", problem.Remedy)
+	printLine(out, "    %s", problem.Command)
+	printLine(out, "See %s", problem.Link)
 }
 
 // suggestTrace prints the next command if the report has no fault. Networks treat the directors' probes differently from clients,

@@ -96,7 +96,7 @@ func printTrace(out io.Writer, report *trace.Report) {
 	fmt.Fprint(out, "\nTrace:\n")
 	printSteps(out, report.Hops)
 	fmt.Fprintln(out)
-	printLine(out, "%s", report.Verdict)
+	printLine(out, "%s", report.Summary)
 	if report.Problem == nil {
 		return
 	}
@@ -105,22 +105,4 @@ func printTrace(out io.Writer, report *trace.Report) {
 		printLine(out, "  - %s", cause)
 	}
 	printRemedy(out, &report.Problem.Problem)
-}
-
-func printSteps(out io.Writer, steps []diagnose.Step) {
-	marks := map[diagnose.Status]string{diagnose.OK: "ok", diagnose.Failed: "FAIL", diagnose.Unknown: "?"}
-	var rows [][]string
-	for _, step := range steps {
-		rows = append(rows, []string{marks[step.Status], step.Name, step.Observed[0]})
-		for _, detail := range step.Observed[1:] {
-			rows = append(rows, []string{"", "", "  " + detail})
-		}
-	}
-	printTable(out, rows)
-}
-
-func printRemedy(out io.Writer, problem *diagnose.Problem) {
-	printLine(out, "%s:", problem.Remedy)
-	printLine(out, "    %s", problem.Command)
-	printLine(out, "See %s", problem.Link)
 }

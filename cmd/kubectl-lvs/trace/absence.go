@@ -37,7 +37,7 @@ func withoutFlow(e *evidence) outcome {
 	_, request := resolution(e)
 	o.status = diagnose.Failed
 	switch {
-	case e.own != nil && isOnLink && (e.own.connected || e.own.refused):
+	case isOnLink && e.own.wasAnswered():
 		o.problem = answeredByOtherHost(e)
 	case e.own != nil && e.own.connected:
 		o.status, o.problem = diagnose.Unknown, answeredByOtherHost(e)
@@ -93,14 +93,21 @@ func resolution(e *evidence) (director string, found telemetry.Resolution) {
 			continue
 		}
 		for _, r := range e.traces[node].Resolutions {
-			mayBeRouter := e.nodeAt[r.From] == "" && (r.From.IsLinkLocalUnicast() || !e.sharesNetwork(e.client, e.target.VIP))
-			isRelevant := r.From == e.client || mayBeRouter && r.Requests >= minRepeatedRequests
-			if isRelevant && (director == "" || r.Replies > found.Replies) {
+			isBetter := director == "" || r.Replies > found.Replies
+			if isBetter && resolvesForClient(e, r) {
 				director, found = node, r
 			}
 		}
 	}
 	return director, found
+}
+
+func resolvesForClient(e *evidence, r telemetry.Resolution) bool {
+	if r.From == e.client {
+		return true
+	}
+	mayActForClient := r.From.IsLinkLocalUnicast() || !e.sharesNetwork(e.client, e.target.VIP)
+	return mayActForClient && e.nodeAt[r.From] == "" && r.Requests >= minRepeatedRequests
 }
 
 // resolutionHops returns nothing for a client that had the VIP in its cache.
@@ -116,5 +123,6 @@ func resolutionHops(e *evidence) []diagnose.Step {
 	if r.Replies == 0 {
 		status = diagnose.Unknown
 	}
-	return []diagnose.Step{hop(status, name, fmt.Sprintf("%s answers %d of %d requests from %s on %s", director, r.Replies, r.Requests, r.From, r.Interface))}
+	observed := fmt.Sprintf("%s answers %d of %d requests from %s on %s", director, r.Replies, r.Requests, r.From, r.Interface)
+	return []diagnose.Step{hop(status, name, observed)}
 }

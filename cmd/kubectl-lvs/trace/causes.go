@@ -24,7 +24,7 @@ const (
 )
 
 const (
-	filtersClients = "An anti-spoofing filter of the switch or hypervisor drops the director's packets, which have the client's address as their source."
+	filtersClients = "An anti-spoofing filter of the switch or hypervisor keeps the director from sending with the client's address."
 	filtersVIP     = "An anti-spoofing filter of the switch or hypervisor drops packets from the VIP."
 	oneWayFirewall = "A stateful firewall or a router sees only one direction of the connection, and drops it."
 )
@@ -49,11 +49,12 @@ func (p *Problem) next(remedy, command string, args ...any) *Problem {
 }
 
 func (p *Problem) nextNeighbor(e *evidence) *Problem {
-	return p.next("On the client or its router, compare the VIP's MAC address with the active Director's status.mac", "ip neighbor show %s", e.target.VIP)
+	return p.next("On the client or its router, compare the VIP's MAC address with the active Director's status.mac",
+		"ip neighbor show %s", e.target.VIP)
 }
 
 func (p *Problem) nextTrace(e *evidence, remedy string) *Problem {
-	return p.next(remedy, "kubectl lvs why '%s' --trace --from ADDRESS", e.target)
+	return p.next(remedy, "%s --trace --from ADDRESS", diagnose.WhyCommand(e.target.String()))
 }
 
 func nothingArrived(e *evidence, othersArrive bool) *Problem {
@@ -80,13 +81,17 @@ func notResolved(e *evidence, r telemetry.Resolution) *Problem {
 		return problem(diagnose.CauseNotResolved, "No director announces the VIP on "+r.Interface+".").
 			next("Compare that interface with the directors'", "kubectl get directors -o wide")
 	}
-	return problem(diagnose.CauseNotResolved, "ARP inspection or port security drops the director's replies.", "Another host answers for the VIP too.").
+	return problem(diagnose.CauseNotResolved,
+		"ARP inspection or port security drops the director's replies.",
+		"Another host answers for the VIP too.").
 		also(r.Requests == 1, "A filter of the switch or hypervisor drops packets for the VIP.").
 		nextNeighbor(e)
 }
 
 func answeredByOtherHost(e *evidence) *Problem {
-	p := problem(CauseAnsweredByOtherHost, "Another host has the VIP.", "A proxy, a VPN, a firewall or kube-proxy intercepts this machine's connections.")
+	p := problem(CauseAnsweredByOtherHost,
+		"Another host has the VIP.",
+		"A proxy, a VPN, a firewall or kube-proxy intercepts this machine's connections.")
 	if len(e.others()) > 0 && !e.sharesNetwork(e.client, e.target.VIP) {
 		return p.also(true, "NAT changes this machine's address and port.").nextTrace(e, "Trace the address that NAT uses")
 	}
@@ -123,7 +128,7 @@ func droppedByNetwork(r *route) *Problem {
 
 // command repeats the trace.
 func (r *route) command() string {
-	command := fmt.Sprintf("kubectl lvs why '%s' --trace", r.e.target)
+	command := diagnose.WhyCommand(r.e.target.String()) + " --trace"
 	if r.e.own == nil {
 		command += " --from " + r.e.client.String()
 	}
@@ -140,7 +145,7 @@ func droppedOnNode(r *route) *Problem {
 
 // noAnswer covers a request that was last seen on its way to the server.
 func noAnswer(r *route) *Problem {
-	refused := len(r.e.everywhere(r.client).toClient().of(refusals...)) > 0 || r.e.own != nil && r.e.own.refused
+	refused := len(r.e.everywhere(r.client).toClient().of(refusals...)) > 0 || r.e.own.wasRefused()
 	server := r.e.nameOf(r.server)
 	isHidden := r.delivery == byDirector && len(forwarded(r.director)) == 0
 	p := problem(CauseServerSilent).
@@ -157,7 +162,8 @@ func noAnswer(r *route) *Problem {
 	p.also(r.last.node != "" && !r.seesServer(), "The firewall of "+r.last.node+" stops the packets.")
 	switch pod := r.e.servers[r.server].pod; {
 	case r.e.proxied:
-		return p.also(true, "kube-proxy has no working endpoint.").next("Check the Service's endpoints", "kubectl -n %s get endpointslices", r.e.namespace)
+		return p.also(true, "kube-proxy has no working endpoint.").
+			next("Check the Service's endpoints", "kubectl -n %s get endpointslices", r.e.namespace)
 	case pod != "":
 		return p.next("Compare the targetPort with the pod's port", "kubectl -n %s describe pod %s", r.e.namespace, pod)
 	case refused:
@@ -189,7 +195,8 @@ func replyMissing(r *route) *Problem {
 		return problem(CauseAsymmetricRoute, route).
 			next("On "+r.last.node+", route replies through the VIP's network. This shows the present route", "ip route get %s", r.client.Addr())
 	default:
-		return problem(v1alpha1.ReasonAnswersLost, filtersVIP, oneWayFirewall, "The client's own firewall or reverse path filter drops the replies.").
+		return problem(v1alpha1.ReasonAnswersLost, filtersVIP, oneWayFirewall,
+			"The client's own firewall or reverse path filter drops the replies.").
 			next("Check the route on "+r.last.node+", and then the filters along it", "ip route get %s", r.client.Addr())
 	}
 }
@@ -199,6 +206,7 @@ func transferStalled(r *route, isLarge bool) *Problem {
 	if !isLarge {
 		return problem(CauseTransferStalled, lost).next("Trace a new connection", "%s", r.command())
 	}
-	return problem(CausePacketsTooLarge, "A link has a smaller MTU than its neighbors, or a firewall drops the ICMP errors that report it.", lost).
+	return problem(CausePacketsTooLarge,
+		"A link has a smaller MTU than its neighbors, or a firewall drops the ICMP errors that report it.", lost).
 		next("Find the path's MTU on "+cmp.Or(r.last.node, r.director.node), "tracepath -n %s", r.client.Addr())
 }

@@ -27,6 +27,16 @@ type attempt struct {
 	failure string
 }
 
+// wasRefused and wasAnswered are false for a nil attempt.
+func (a *attempt) wasRefused() bool { return a != nil && a.refused }
+
+func (a *attempt) wasAnswered() bool {
+	if a == nil {
+		return false
+	}
+	return a.connected || a.refused
+}
+
 // sourceFor returns this machine's address for a destination, or the zero Addr without a route. It sends nothing.
 func sourceFor(to netip.AddrPort) netip.Addr {
 	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(to))

@@ -13,7 +13,7 @@ type outcome struct {
 	status  diagnose.Status
 	hops    []diagnose.Step
 	problem *Problem
-	// caveat is a sentence that limits the verdict, or replaces it if no reply is known to have arrived.
+	// caveat is a sentence that limits the summary, or replaces it if no reply is known to have arrived.
 	caveat string
 }
 
@@ -44,11 +44,11 @@ func decide(e *evidence) Report {
 	report.Status = shown.status
 	report.Hops = shown.hops
 	report.Problem = shown.problem
-	report.Verdict = verdict(e, shown, counts)
+	report.Summary = summarize(e, shown, counts)
 	return report
 }
 
-func verdict(e *evidence, o outcome, counts map[diagnose.Status]int) string {
+func summarize(e *evidence, o outcome, counts map[diagnose.Status]int) string {
 	failed, working := counts[diagnose.Failed], counts[diagnose.OK]
 	switch {
 	case o.status == diagnose.Failed && working > 0:
@@ -111,7 +111,8 @@ func evaluateHandshake(r *route) outcome {
 		return outcome{status: diagnose.Failed, hops: append(hops, later...), problem: gap.explain(r)}
 	}
 	if r.e.own != nil {
-		return outcome{status: diagnose.OK, hops: hops, caveat: "The trace sent no data. For a stalled transfer, add --from " + r.client.Addr().String() + "."}
+		caveat := fmt.Sprintf("The trace sent no data. For a stalled transfer, add --from %s.", r.client.Addr())
+		return outcome{status: diagnose.OK, hops: hops, caveat: caveat}
 	}
 	return evaluateTransfer(r, hops)
 }
@@ -138,12 +139,14 @@ func evaluateDatagrams(r *route) outcome {
 	hops, gap := follow(slices.Concat(requests, replyStages(r, telemetry.Data), []stage{{name: "into the client"}}))
 	toClient := r.e.everywhere(r.client).toClient()
 	hasReacted := len(toClient.of(telemetry.Data)) > 0 || len(toClient.of(refusals...)) > 0
+	mayNeedNoReply := !hasReacted && len(hops) > len(requests)
 	switch {
-	case gap != nil && (hasReacted || len(hops) <= len(requests)):
+	case gap != nil && !mayNeedNoReply:
 		return outcome{status: diagnose.Failed, hops: hops, problem: gap.explain(r)}
 	case gap != nil:
 		hops[len(hops)-1].Status = diagnose.Unknown
-		return outcome{status: diagnose.Unknown, hops: hops, problem: gap.explain(r), caveat: "The server does not reply, which some protocols allow."}
+		const caveat = "The server does not reply, which some protocols allow."
+		return outcome{status: diagnose.Unknown, hops: hops, problem: gap.explain(r), caveat: caveat}
 	case len(r.replies().of(telemetry.Data)) == 0:
 		return outcome{status: diagnose.Unknown, hops: hops, caveat: "No gap was found, but the replies were not observed."}
 	case r.isAsymmetric():

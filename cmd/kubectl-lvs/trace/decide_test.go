@@ -132,7 +132,7 @@ func TestDecide(t *testing.T) {
 				}
 			}
 			got += ": " + report.Hops[len(report.Hops)-1].Name
-			if text := fmt.Sprint(report.Hops, report.Verdict, report.Problem); got != d.want || !strings.Contains(text, d.mentions) {
+			if text := fmt.Sprint(report.Hops, report.Summary, report.Problem); got != d.want || !strings.Contains(text, d.mentions) {
 				t.Errorf("got %q, want %q with %q:\n%s", got, d.want, d.mentions, text)
 			}
 		})
@@ -155,7 +155,7 @@ func TestIncompleteCapturesRaiseNoAlarm(t *testing.T) {
 				}
 			}
 			if report := decide(e); report.Status == diagnose.Failed {
-				t.Fatalf("%s: %s\n%v", d.name, report.Verdict, report.Hops)
+				t.Fatalf("%s: %s\n%v", d.name, report.Summary, report.Hops)
 			}
 		}
 	})

@@ -83,8 +83,8 @@ func (r *route) findDirector() view {
 	for _, node := range r.e.directors {
 		v := r.e.viewOf(node, r.client)
 		sent := forwarded(v)
-		onlyServes := len(sent.translated()) > 0 && r.e.servers[sent.server()].node == node
-		if len(arrivals(v)) == 0 || onlyServes && !r.e.proxied {
+		onlyServes := len(sent.translated()) > 0 && r.e.servers[sent.server()].node == node && !r.e.proxied
+		if len(arrivals(v)) == 0 || onlyServes {
 			continue
 		}
 		receivers = append(receivers, v)
@@ -147,5 +147,6 @@ func (r *route) isSettled() bool {
 	if first.node == "" {
 		first = r.last
 	}
-	return r.e.own != nil || first.flow.Age >= settleTime && first.flow.Idle <= r.e.window
+	isWithinWindow := first.flow.Age >= settleTime && first.flow.Idle <= r.e.window
+	return r.e.own != nil || isWithinWindow
 }

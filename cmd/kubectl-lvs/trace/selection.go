@@ -82,7 +82,8 @@ func choosePort(state *cluster.State, q diagnose.Query, hasRoute func(netip.Addr
 			unrouted = append(unrouted, s)
 		}
 	}
-	if usable = append(usable, unrouted...); len(usable) == 0 {
+	usable = append(usable, unrouted...)
+	if len(usable) == 0 {
 		return nil, nil, refusal
 	}
 	if len(all) > 1 {

@@ -50,7 +50,8 @@ func describe(state *cluster.State, chosen *selection, ports cluster.Ports) site
 		if live == nil || port.Announced {
 			continue
 		}
-		if port = *live; port.Announced {
+		port = *live
+		if port.Announced {
 			active = d.Name
 		}
 	}

@@ -26,7 +26,9 @@ const (
 // Cluster is the part of cluster.Client that Run uses.
 type Cluster interface {
 	Ports(context.Context, *cluster.State, []cluster.Reporter, netip.Addr) (cluster.Ports, []string)
-	Trace(context.Context, *cluster.State, []cluster.Reporter, telemetry.TraceQuery, func(int)) (map[cluster.Reporter]*telemetry.Trace, []string)
+	Trace(
+		context.Context, *cluster.State, []cluster.Reporter, telemetry.TraceQuery, func(int),
+	) (map[cluster.Reporter]*telemetry.Trace, []string)
 }
 
 // Options configures Run.
@@ -46,8 +48,8 @@ type Report struct {
 	Status diagnose.Status `json:"status"`
 	// Hops are in the order of the packets, and end with the first gap. A hop that was not observed is Unknown.
 	Hops []diagnose.Step `json:"hops"`
-	// Verdict is a sentence that names the viewpoint.
-	Verdict string   `json:"verdict"`
+	// Summary is a sentence that names the viewpoint.
+	Summary string   `json:"summary"`
 	Problem *Problem `json:"problem,omitempty"`
 	// Nodes has the raw observations.
 	Nodes map[string]*telemetry.Trace `json:"nodes,omitempty"`

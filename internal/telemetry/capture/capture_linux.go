@@ -82,7 +82,8 @@ func (r *reader) read() {
 			return
 		}
 		r.record(frame(captured), now)
-		if r.remaining--; r.remaining == 0 {
+		r.remaining--
+		if r.remaining == 0 {
 			r.close()
 		}
 	}

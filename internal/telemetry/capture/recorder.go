@@ -148,7 +148,8 @@ func (r *recorder) start(client netip.AddrPort, now time.Time) *flow {
 func (f *flow) count(p packet, key telemetry.Packets, nextHop ethernet.MAC) bool {
 	i := slices.IndexFunc(f.counters, func(c *counter) bool { return c.key == key && c.nextHop == nextHop })
 	if i < 0 {
-		if i = len(f.counters); i == maxCounters {
+		i = len(f.counters)
+		if i == maxCounters {
 			return false
 		}
 		f.counters = append(f.counters, &counter{key: key, nextHop: nextHop})

@@ -68,7 +68,8 @@ type upload struct {
 }
 
 func (u *upload) arrived(p packet, link int, now time.Time) {
-	if p.kind == telemetry.SYN && (u.link == 0 || u.link == link) {
+	isCopy := u.link != 0 && u.link != link
+	if p.kind == telemetry.SYN && !isCopy {
 		*u = upload{link: link, sent: p.seq + 1, received: p.seq + 1}
 	}
 	if link != u.link || p.kind == telemetry.Reset {

@@ -77,8 +77,7 @@ type handler struct {
 // serve encodes the result of read. The status code applies if read returns an error.
 func (h handler) serve(read func(*http.Request) (result any, status int, err error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if peer, err := netip.ParseAddrPort(r.RemoteAddr); err != nil || !peer.Addr().IsLoopback() {
-			http.Error(w, "live data is available only on the loopback interface", http.StatusForbidden)
+		if rejectRemote(w, r) {
 			return
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)

@@ -94,7 +94,8 @@ func (t Tracer) serversOf(vip netip.Addr) (servers []netip.Addr, configured bool
 			servers = append(servers, ports[i].Servers[j].Address.Addr())
 		}
 	}
-	return servers, len(ports) > 0 || t.HasVIP != nil && t.HasVIP(vip)
+	hasVIP := t.HasVIP != nil && t.HasVIP(vip)
+	return servers, len(ports) > 0 || hasVIP
 }
 
 // rejectRemote responds to a client on another host, and reports whether it did.
