@@ -8,6 +8,7 @@ import (
 type VirtualServerStatus struct {
 	// conditions are Accepted, Programmed and Ready. The API server's VirtualServer also has HandoverReady, and
 	// omits Ready while it only waits for another host to release the address. spec.egress adds EgressReady.
+	// HandshakesComplete is present only while a TCP port completes no handshake.
 	// +listType=map
 	// +listMapKey=type
 	// +kubebuilder:validation:MaxItems=16

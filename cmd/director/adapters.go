@@ -132,6 +132,7 @@ func (p forwarder) Address(addr netip.Addr) conditions.Address {
 		}
 	}
 	p.c.nat.Annotate(addr, &address)
+	address.Handshakes = p.c.director.Plans.Ports.Failing(addr)
 	location := p.c.director.Locate(addr)
 	addLocation(&address, location, p.c.options.node)
 	switch role := p.c.director.Role(int(address.Group)); {

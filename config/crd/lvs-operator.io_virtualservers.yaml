@@ -1501,6 +1501,7 @@ spec:
                 description: |-
                   conditions are Accepted, Programmed and Ready. The API server's VirtualServer also has HandoverReady, and
                   omits Ready while it only waits for another host to release the address. spec.egress adds EgressReady.
+                  HandshakesComplete is present only while a TCP port completes no handshake.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

@@ -1,5 +1,5 @@
 // Package servicestatus reports on each Service of type LoadBalancer whether its clients get
-// replies. It sums up the reports of directors and agents in one condition and in events.
+// replies. It sums up the reports of directors and agents in conditions and in events.
 // Forwarding does not depend on it. Start with Controller.Reconcile; readyCondition and decide hold
 // the rules.
 package servicestatus
@@ -65,6 +65,9 @@ func (c *Controller) Reconcile(ctx context.Context, request reconcile.Request) (
 	if d.eventType != "" {
 		condition := meta.FindStatusCondition(d.conditions, v1alpha1.ConditionServiceReady)
 		c.Events.Eventf(service, nil, d.eventType, condition.Reason, "Forward", "%s", condition.Message)
+	}
+	if eventType, condition := handshakeEvent(service.Status.Conditions, d.conditions); eventType != "" {
+		c.Events.Eventf(service, nil, eventType, condition.Reason, "Forward", "%s", condition.Message)
 	}
 	c.warned[name] = d.warned
 	if d.warned == "" {

@@ -31,9 +31,10 @@ type decision struct {
 // decide determines the write and the event for a Service. Warned is that field of the previous decision.
 func decide(o observation, warned string, now time.Time) decision {
 	d := decision{conditions: slices.Clone(o.service.Status.Conditions)}
+	d.write = setHandshakesComplete(&d.conditions, o, now)
 	desired := readyCondition(o)
 	if desired == nil {
-		d.write = meta.RemoveStatusCondition(&d.conditions, v1alpha1.ConditionServiceReady)
+		d.write = meta.RemoveStatusCondition(&d.conditions, v1alpha1.ConditionServiceReady) || d.write
 		d.write = setEgressReady(&d.conditions, o, now) || d.write
 		return d
 	}
@@ -46,7 +47,7 @@ func decide(o observation, warned string, now time.Time) decision {
 			return d
 		}
 	}
-	d.write = meta.SetStatusCondition(&d.conditions, *desired)
+	d.write = meta.SetStatusCondition(&d.conditions, *desired) || d.write
 	d.write = setEgressReady(&d.conditions, o, now) || d.write
 	if desired.Status == metav1.ConditionTrue {
 		if warned != "" {

@@ -60,6 +60,7 @@ func Events(old, desired v1alpha1.VirtualServerStatus) []Event {
 	case len(servers) == 0 || ready.Reason == v1alpha1.ReasonQuorumLost || ready.Reason == v1alpha1.ReasonReversePathFiltered || warns(ready):
 		events = append(events, conditionEvent(ready))
 	}
+	events = append(events, handshakeEvents(old, desired)...)
 	if moved := moves(old, desired); len(moved) > 0 {
 		events = append(events, Event{Normal, EventDirectorChanged, shorten("the active director changed: "+firstFew(moved), maxNoteLength)})
 	}

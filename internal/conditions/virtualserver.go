@@ -65,6 +65,8 @@ type Address struct {
 	FilteredEgress          telemetry.Filter
 	// Broken holds the NAT destinations whose connections fail although their checks may pass.
 	Broken map[netstate.DestinationKey]NATFailure
+	// Handshakes holds a reason of v1alpha1.ConditionHandshakesComplete for each TCP port that completes none.
+	Handshakes map[uint16]string
 	// Note is appended to the message of the condition Programmed while that is True.
 	Note string
 	// Desired is the plan, State the kernel's state, and Draining the start time of each drain.
@@ -109,6 +111,7 @@ func VirtualServer(in Outcome) v1alpha1.VirtualServerStatus {
 		set.ready(accepted, programmed, ready)
 	}
 	set.egressReady(in, accepted, programmed)
+	set.handshakesComplete(in)
 	status := v1alpha1.VirtualServerStatus{
 		Conditions:         set.conditions,
 		ObservedGeneration: vs.Generation,

@@ -15,7 +15,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director/arppolicy"
 	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
+	"github.com/lvs-operator/lvs-operator/internal/director/portcheck"
 	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/health/passive"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
@@ -67,6 +69,7 @@ type Manager struct {
 	// Hosts has the evidence behind the checks of nodes and hosts.
 	Hosts     *hosts.Table
 	Addresses *arppolicy.AddressCheck
+	Ports     *portcheck.Checker
 	// Replanned collects the VIPs whose plans were added, changed or removed.
 	Replanned wakeup.Set[netstate.Key]
 
@@ -112,6 +115,7 @@ func New(cfg Config) *Manager {
 	m.Addresses = arppolicy.NewAddressCheck(arppolicy.AddressCheckConfig{
 		Exempt: m.inUse, Release: m.apply, Hold: m.hold, Node: cfg.Node, NodeOf: cfg.NodeOf, Changed: cfg.Changed, Log: cfg.Log,
 	})
+	m.Ports = portcheck.New(portcheck.Config{Store: m.Worker.Store, Probe: passive.Probe, Changed: cfg.Changed, Log: cfg.Log})
 	m.removals = newRemovals(cfg.ListDesired, m.Worker.Store.Managed, m.withdraw, cfg.Log)
 	return m
 }

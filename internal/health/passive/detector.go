@@ -51,11 +51,14 @@ type Kernel interface {
 	Close()
 }
 
-// Config configures a Detector. All fields are required, and only Probe may block.
+// Config configures a Detector. All fields but SharedPoll are required, and only Probe may block.
 type Config struct {
 	Kernel Kernel
 	// Enabled reports whether any service can eject a server.
 	Enabled func() bool
+	// SharedPoll lets another reader use Kernel, at least once a second. It reports whether that reader
+	// needs the recording to continue.
+	SharedPoll func() bool
 	// Services returns the services that can eject a server, among those with a netstate.Path to an address.
 	Services func(to netip.AddrPort) []ejection.Service
 	// Report returns the state of a health check.
@@ -111,10 +114,14 @@ func (d *Detector) Run(ctx context.Context) {
 			d.recheckAll()
 		}
 		var err error
-		if enabled := d.cfg.Enabled(); enabled {
+		shared := d.cfg.SharedPoll != nil && d.cfg.SharedPoll()
+		switch {
+		case d.cfg.Enabled():
 			observing = true
 			delay, err = d.poll()
-		} else if observing {
+		case shared:
+			observing = true
+		case observing:
 			observing, err = false, d.cfg.Kernel.Stop()
 		}
 		// One failure is normal when the table has been replaced.

@@ -20,6 +20,10 @@ const (
 
 var errTimedOut = errors.New("timed out")
 
+// ErrReset is a refusal by a TCP reset, as from a closed port. A firewall's ICMP error also yields
+// ECONNREFUSED, but not this error.
+var ErrReset = fmt.Errorf("%w", unix.ECONNREFUSED)
+
 // Probe returns nil if a server answers a SYN within half a second. It resets the connection
 // instead of completing the handshake, so the server's program neither logs it nor counts it against
 // this node. The kernel measures the timeout, so a pause of this process cannot fail a probe. An
@@ -70,6 +74,11 @@ func sendSYN(server netip.AddrPort) (int, error) {
 	return fd, nil
 }
 
+func receivedSegment(fd int) bool {
+	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+	return err == nil && info.Segs_in > 0
+}
+
 // awaitReply returns the result of the first socket that gets one within the limit.
 func awaitReply(sockets []unix.PollFd, limit time.Duration) error {
 	// ppoll reduces the timeout by the time that has passed.
@@ -88,6 +97,8 @@ func awaitReply(sockets []unix.PollFd, limit time.Duration) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: %w", health.ErrInconclusive, err)
+	case unix.Errno(code) == unix.ECONNREFUSED && receivedSegment(int(sockets[i].Fd)):
+		return ErrReset
 	case code != 0:
 		return unix.Errno(code)
 	default:

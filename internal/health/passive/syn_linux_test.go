@@ -37,7 +37,7 @@ func TestProbe(t *testing.T) {
 	if err := errors.Join(conn.Close(), listener.Close()); err != nil {
 		t.Fatal(err)
 	}
-	if err := Probe(address); !errors.Is(err, unix.ECONNREFUSED) {
+	if err := Probe(address); !errors.Is(err, unix.ECONNREFUSED) || !errors.Is(err, ErrReset) {
 		t.Errorf("a closed port: %v, want a refusal", err)
 	}
 }

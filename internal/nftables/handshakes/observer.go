@@ -3,7 +3,8 @@
 //
 // The guard and the last hop send packets to an empty Chain of their tables. An Observer fills that
 // chain when it is first read, in a transaction of its own, so that a kernel which rejects the
-// rules still forwards. Start with Observer; rules.go has the sets and rules.
+// rules still forwards. Start with Observer; rules.go has the sets and rules, and ports.go
+// a director's summary of each port.
 package handshakes
 
 import (
@@ -43,6 +44,8 @@ type Observer struct {
 	namespace nft.Namespace
 	table     *nftables.Table
 	chains    []nft.Chain
+	// portSets is empty for the last hop.
+	portSets []set
 	// conn stays open between reads. It is nil while the rules may be missing.
 	conn        *netlink.Conn
 	installedAt time.Time
@@ -52,7 +55,7 @@ type Observer struct {
 
 // AfterIPVS returns the Observer of a table that sends the packets from IPVS to Chain.
 func AfterIPVS(namespace nft.Namespace, table *nftables.Table) *Observer {
-	return &Observer{namespace: namespace, table: table, chains: afterIPVS(table)}
+	return &Observer{namespace: namespace, table: table, chains: afterIPVS(table), portSets: []set{attempted, answered, admitted, returning}}
 }
 
 // AfterDNAT returns the Observer of a table that sends the SYN packets of translated connections to
@@ -90,11 +93,18 @@ func (o *Observer) Close() {
 	}
 }
 
-func (o *Observer) read(s set) (map[netstate.Path]time.Duration, error) {
+func (o *Observer) ensureInstalled() error {
 	if o.conn == nil || time.Since(o.installedAt) > repairInterval {
 		if err := o.install(); err != nil {
-			return nil, fmt.Errorf("adding the rules that observe handshakes: %w", err)
+			return fmt.Errorf("adding the rules that observe handshakes: %w", err)
 		}
+	}
+	return nil
+}
+
+func (o *Observer) read(s set) (map[netstate.Path]time.Duration, error) {
+	if err := o.ensureInstalled(); err != nil {
+		return nil, err
 	}
 	if s == completed {
 		o.recent = nil
@@ -120,7 +130,7 @@ func (o *Observer) install() error {
 	o.Close()
 	t := nft.Table{Chains: o.chains, Sets: []nft.Set{{Set: recentFamiliesIn(o.table)}}}
 	for _, f := range nft.Families {
-		for _, s := range []set{waiting, completed, skipped, clients} {
+		for _, s := range append([]set{waiting, completed, skipped, clients}, o.portSets...) {
 			t.Sets = append(t.Sets, nft.Set{Set: s.in(o.table, f)})
 		}
 	}
@@ -178,9 +188,15 @@ func eachElement(attributes []byte, visit func(key, expiration []byte)) {
 func decodeElements(attributes []byte, f nft.Family, timeout time.Duration, ages map[netstate.Path]time.Duration) {
 	eachElement(attributes, func(key, left []byte) {
 		if n := int(f.AddressLen); len(key) == 2*n+4 && len(left) == 8 {
-			to := netip.AddrPortFrom(nft.ParseAddress(key[:n]), binary.BigEndian.Uint16(key[n:]))
-			remaining := time.Duration(min(binary.BigEndian.Uint64(left), uint64(timeout.Milliseconds()))) * time.Millisecond
-			ages[netstate.Path{To: to, Via: nft.ParseAddress(key[n+4:])}] = timeout - remaining
+			ages[netstate.Path{To: decodePort(key, f), Via: nft.ParseAddress(key[n+4:])}] = decodeAge(left, timeout)
 		}
 	})
+}
+
+func decodePort(key []byte, f nft.Family) netip.AddrPort {
+	return netip.AddrPortFrom(nft.ParseAddress(key[:f.AddressLen]), binary.BigEndian.Uint16(key[f.AddressLen:]))
+}
+
+func decodeAge(expiration []byte, timeout time.Duration) time.Duration {
+	return timeout - time.Duration(min(binary.BigEndian.Uint64(expiration), uint64(timeout.Milliseconds())))*time.Millisecond
 }

@@ -12,19 +12,22 @@ import (
 type set struct {
 	name    string
 	timeout time.Duration
+	size    uint32
+	// fields is the length of the key: an address, a port and, with 3, another address.
+	fields int
 }
 
 var (
 	// waiting holds a path from a SYN until the next completed handshake. Further SYNs do not renew
 	// an element, so its age is the duration of the wait.
-	waiting = set{"handshake-waiting", 3 * time.Second}
+	waiting = set{name: "handshake-waiting", timeout: 3 * time.Second, size: maxElements, fields: 3}
 	// completed holds a path from its latest completed handshake.
-	completed = set{"handshake-completed", time.Minute}
+	completed = set{name: "handshake-completed", timeout: time.Minute, size: maxElements, fields: 3}
 	// skipped holds a path for a moment after a completed handshake. Its SYNs are not recorded
 	// meanwhile, so a busy server costs one lookup per connection.
-	skipped = set{"handshake-skipped", 50 * time.Millisecond}
+	skipped = set{name: "handshake-skipped", timeout: 50 * time.Millisecond, size: maxElements, fields: 3}
 	// clients holds the address and port of each recorded SYN.
-	clients = set{"handshake-clients", 2 * time.Second}
+	clients = set{name: "handshake-clients", timeout: 2 * time.Second, size: maxElements, fields: 2}
 )
 
 // recentFamilies holds each family for as long as it has a completed path. It is cheap to read, whereas a
@@ -38,19 +41,16 @@ func recentFamiliesIn(table *nftables.Table) *nftables.Set {
 	}
 }
 
-// maxElements bounds each set. While a SYN flood fills the set of clients, only some SYNs are recorded.
+// maxElements bounds these sets. While a SYN flood fills the set of clients, only some SYNs are recorded.
 const maxElements = 1 << 15
 
 func (s set) in(table *nftables.Table, f nft.Family) *nftables.Set {
 	key := []nftables.SetDatatype{f.AddressType, nftables.TypeInetService, f.AddressType}
-	if s == clients {
-		key = key[:2]
-	}
-	created := f.NewSet(table, s.name, nftables.MustConcatSetType(key...))
+	created := f.NewSet(table, s.name, nftables.MustConcatSetType(key[:s.fields]...))
 	created.Dynamic = true
 	created.HasTimeout = true
 	created.Timeout = s.timeout
-	created.Size = maxElements
+	created.Size = s.size
 	return created
 }
 
@@ -58,9 +58,13 @@ func (s set) of(f nft.Family) string { return s.name + f.Version }
 
 func (s set) add(f nft.Family, key nft.Value) nft.Expr { return key.AddTo(s.of(f), nft.DefaultTimeout) }
 
+func (s set) update(f nft.Family, key nft.Value) nft.Expr {
+	return key.UpdateIn(s.of(f), nft.DefaultTimeout)
+}
+
 // recordCompletion takes the key of a netstate.Path.
 func recordCompletion(f nft.Family, path nft.Value) nft.Expr {
-	return nft.All(path.DeleteFrom(waiting.of(f)), path.UpdateIn(completed.of(f), nft.DefaultTimeout), skipped.add(f, path),
+	return nft.All(path.DeleteFrom(waiting.of(f)), completed.update(f, path), skipped.add(f, path),
 		nft.Key(nft.NFProto).UpdateIn(recentFamilies, nft.DefaultTimeout))
 }
 
@@ -74,19 +78,20 @@ var (
 // the client acknowledges anything. Packets with PSH are ignored to save their lookup.
 func afterIPVS(table *nftables.Table) []nft.Chain {
 	flags := nft.IPv4.TCP().Flags
-	direct := directChain.In(table, nft.NewRule("SYN", flags.HasAny(nft.TCPSYN), synChain.Goto()))
+	direct := directChain.In(table, nft.NewRule("SYN or RST", flags.HasAny(nft.TCPSYN|nft.TCPRST), synChain.Goto()))
 	syn := synChain.In(table)
 	tunneled := tunneledChain.In(table)
 	for _, f := range nft.Families {
-		syn.Add(recordSYN(f, f.TCP(), f.NextHop()))
+		syn.Add(recordSYN(f, f.TCP(), f.NextHop()), recordReset(f, f.TCP()))
 		direct.Add(f.Rule("ACK", recordACK(f, f.TCP(), f.NextHop())))
 		// A packet with IP options yields a path that matches no real server.
 		inner := f.InnerTCP()
 		tunneled.Add(recordSYN(f, inner, f.Daddr()),
-			f.Rule("ACK", inner.FlagsAre(nft.TCPSYN|nft.TCPRST|nft.TCPPSH, 0), recordACK(f, inner, f.Daddr())))
+			f.Rule("ACK", inner.FlagsAre(nft.TCPSYN|nft.TCPRST|nft.TCPPSH, 0), recordACK(f, inner, f.Daddr())),
+			recordReset(f, inner))
 	}
 	entry := Chain.In(table,
-		nft.NewRule("TCP without data", nft.TCPFlagsAre(nft.TCPPSH|nft.TCPRST, 0), directChain.Goto()),
+		nft.NewRule("TCP without data", nft.TCPFlagsAre(nft.TCPPSH, 0), directChain.Goto()),
 		nft.NewRule("tunnels", nft.Not(nft.IsTCPOrUDP()), tunneledChain.Goto()))
 	return []nft.Chain{entry, direct, syn, tunneled}
 }
@@ -95,12 +100,13 @@ func afterIPVS(table *nftables.Table) []nft.Chain {
 func recordSYN(f nft.Family, p nft.TCPPacket, via nft.Operand) nft.Rule {
 	path := nft.Key(p.Daddr, p.DPort, via)
 	return f.Rule("SYN", p.FlagsAre(nft.TCPSYN|nft.TCPACK, nft.TCPSYN), path.NotIn(skipped.of(f)),
-		clients.add(f, nft.Key(p.Saddr, p.SPort)), waiting.add(f, path))
+		clients.add(f, nft.Key(p.Saddr, p.SPort)), waiting.add(f, path), recordAttempt(f, p))
 }
 
 func recordACK(f nft.Family, p nft.TCPPacket, via nft.Operand) nft.Expr {
 	client := nft.Key(p.Saddr, p.SPort)
-	return nft.All(client.In(clients.of(f)), client.DeleteFrom(clients.of(f)), recordCompletion(f, nft.Key(p.Daddr, p.DPort, via)))
+	return nft.All(client.In(clients.of(f)), client.DeleteFrom(clients.of(f)), recordCompletion(f, nft.Key(p.Daddr, p.DPort, via)),
+		recordAnswer(f, p), admitted.update(f, clientOfPort(p)))
 }
 
 // afterDNAT returns the chain of a node with pods, where a handshake is complete when the pod replies.
