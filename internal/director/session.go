@@ -128,7 +128,7 @@ func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 		s.director.metrics.cutOff.Set(float64(len(servers.VIPs)))
 		own := election.Candidacy{Candidate: result.waiting == Waiting{}, Cold: s.connSync.Status().Cold}
 		s.elections.SetCandidacy(own, roles.Impairments{
-			Firewalled:   s.firewall.Impaired(),
+			Firewalled:   len(s.firewall.Dropped()) > 0,
 			Unrouted:     s.routes.Status().Unrouted(),
 			LacksSession: s.routes.Status().LacksSession,
 			Rejected:     result.rejected,

@@ -79,8 +79,6 @@ type Config struct {
 type Dropped struct {
 	// Chain drops their packets. Advice is a command that allows them.
 	Chain, Advice string
-	// AdmitsPeers means that the other directors' probes pass.
-	AdmitsPeers bool
 }
 
 // Checker checks the firewall for all links.
@@ -135,17 +133,6 @@ func (c *Checker) Dropped() map[netstate.ServiceKey]Dropped {
 	return c.dropped
 }
 
-// Impaired reports whether the firewall is a reason to prefer another director. One that admits peers is not: it
-// selects by source, probably on all directors, and a refused client must not be able to move the VIPs.
-func (c *Checker) Impaired() bool {
-	for _, why := range c.Dropped() {
-		if !why.AdmitsPeers {
-			return true
-		}
-	}
-	return false
-}
-
 // searchFirewall updates Dropped. If no chain explains the evidence, the cause is elsewhere, such
 // as real servers that lack the VIP, and the director is not impaired.
 func (c *Checker) searchFirewall(ctx context.Context) {
@@ -153,15 +140,12 @@ func (c *Checker) searchFirewall(ctx context.Context) {
 	link := view.Primary()
 	var dropped map[netstate.ServiceKey]Dropped
 	var searchedAt time.Time
-	byPeers := peersObservation(c.env.Peers().Gossip, link.MAC)
-	if byPeers == vipprobe.Dropping || c.countersShowDrops(byPeers) {
+	if peersReportDrops(c.env.Peers().Gossip, link.MAC) || c.countersShowDrops() {
 		if time.Since(c.searchedAt) < searchInterval {
 			return
 		}
 		dropped = c.findChains(ctx)
 		searchedAt = time.Now()
-	} else {
-		dropped = c.closedToClients()
 	}
 	if ctx.Err() != nil {
 		return
@@ -185,22 +169,22 @@ func (c *Checker) searchFirewall(ctx context.Context) {
 	c.env.Reevaluate()
 }
 
-// peersObservation returns whether peers can connect to this director. One peer that succeeds
+// peersReportDrops reports whether peers fail to connect to this director. One peer that succeeds
 // outweighs the others, whose own path may be broken.
-func peersObservation(view gossip.View, own net.HardwareAddr) vipprobe.Observation {
-	result := vipprobe.Inconclusive
+func peersReportDrops(view gossip.View, own net.HardwareAddr) bool {
+	drops := false
 	for _, m := range view.Members {
 		for _, report := range m.State.Reaches {
 			if !m.Liveness.Running() || m.Relayed || !slices.Equal(report.MAC[:], own) {
 				continue
 			}
 			if !report.Drops {
-				return vipprobe.Accepting
+				return false
 			}
-			result = vipprobe.Dropping
+			drops = true
 		}
 	}
-	return result
+	return drops
 }
 
 // ChainsBySource returns, for each source, the first chain that appears to drop its packets for a service, or nil.

@@ -84,29 +84,11 @@ func (c *Checker) servicesToCount() []netstate.ServiceKey {
 	return all[:min(len(all), maxCountedServices)]
 }
 
-// countersShowDrops reports drops that the peers' probes do not contradict.
-func (c *Checker) countersShowDrops(byPeers vipprobe.Observation) bool {
-	for service, counter := range c.counters {
-		if counter.status.Current != vipprobe.Dropping {
-			continue
-		}
-		probed := service.Protocol == netstate.TCP && slices.Contains(c.answeringServices(service.Key.Addr), service)
-		if !probed || byPeers != vipprobe.Accepting {
+func (c *Checker) countersShowDrops() bool {
+	for _, counter := range c.counters {
+		if counter.status.Current == vipprobe.Dropping {
 			return true
 		}
 	}
 	return false
-}
-
-// closedToClients returns the services for which a firewall that admits peers has dropped every client. Once it has
-// admitted one, it is an allowlist, whose drops are intended.
-func (c *Checker) closedToClients() map[netstate.ServiceKey]Dropped {
-	dropped := map[netstate.ServiceKey]Dropped{}
-	for service, counter := range c.counters {
-		dropsAll := counter.status.Current == vipprobe.Dropping && counter.last.Accepted == 0
-		if chain := c.suspects[service]; chain != nil && dropsAll {
-			dropped[service.Unmarked()] = Dropped{Chain: chain.Name, Advice: chain.Advice, AdmitsPeers: true}
-		}
-	}
-	return dropped
 }

@@ -3,14 +3,11 @@
 package vipprobe_test
 
 import (
-	"net"
 	"net/netip"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
@@ -37,40 +34,6 @@ func (l *lab) counts(services []netstate.ServiceKey) map[netstate.ServiceKey]vip
 	return counts
 }
 
-// connections sends SYNs from the client to port 80 of a VIP, whether or not they are answered.
-func (l *lab) connections(vip string, number int) {
-	l.t.Helper()
-	dialer := net.Dialer{Timeout: 500 * time.Millisecond}
-	l.must("connecting", l.client.Do(func() error {
-		for range number {
-			if conn, err := dialer.DialContext(l.t.Context(), "tcp", net.JoinHostPort(vip, "80")); err == nil {
-				_ = conn.Close()
-			}
-		}
-		return nil
-	}))
-}
-
-func TestCountersIgnoreProbes(t *testing.T) {
-	lan := netlab.NewNetwork(t)
-	l := &lab{
-		t: t, director: lan.Host(vip4+"/24", vip6+"/64"),
-		prober: lan.Host("192.0.2.3/24", "2001:db8::3/64"), client: lan.Host("192.0.2.10/24", "2001:db8::10/64"),
-	}
-	l.counts(counted(80))
-	l.probe(false)
-	for _, vip := range []string{vip4, vip6} {
-		l.client.Neighbor("eth0", vip, l.director.MAC("eth0"))
-		l.connections(vip, 1)
-		l.datagrams(vip, 1)
-	}
-	for service, got := range l.counts(counted(80)) {
-		if got != (vipprobe.Counts{Arrived: 1, Accepted: 1}) {
-			t.Errorf("%v counts %+v, want only the client's packet", service, got)
-		}
-	}
-}
-
 func TestCountersDetectFirewallDrops(t *testing.T) {
 	l := newLab(t, "", 21)
 	l.listen(l.server)
@@ -86,8 +49,8 @@ func TestCountersDetectFirewallDrops(t *testing.T) {
 	}
 	sendTraffic := func() {
 		t.Helper()
+		l.probe(false)
 		for _, vip := range []string{vip4, vip6} {
-			l.connections(vip, 3)
 			l.datagrams(vip, 3)
 		}
 	}

@@ -127,10 +127,8 @@ func describeCounters() nft.Table {
 		for _, f := range nft.Families {
 			set := counterSet(chain, f)
 			t.Sets = append(t.Sets, nft.Set{Set: set})
-			// A firewall may trust the nodes, so their probes would hide that it drops clients.
-			isNoProbe := f.HopLimit().Between(0, forwardedHopLimit-1)
 			t.Append(chain,
-				f.Rule("SYN", nft.TCPFlagsAre(flagSYN|flagACK, flagSYN), isNoProbe, f.Service().In(set.Name)),
+				f.Rule("SYN", nft.TCPFlagsAre(flagSYN|flagACK, flagSYN), f.Service().In(set.Name)),
 				f.Rule("not TCP", nft.Not(nft.IsTCP()), f.Service().In(set.Name)))
 		}
 	}

@@ -2,7 +2,7 @@ package vipprobe
 
 // Counts are the packet counters of one service on one director. They count TCP packets with SYN
 // but not ACK, and all UDP and SCTP packets. Other TCP packets may belong to connections that IPVS
-// does not know, which does not indicate a firewall. Directors' probes are not counted.
+// does not know, which does not indicate a firewall.
 type Counts struct {
 	// Arrived counts packets before any firewall, and Accepted just before IPVS. Arrived must be
 	// read first, or packets that arrive between the two reads appear lost.

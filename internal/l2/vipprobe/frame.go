@@ -33,9 +33,6 @@ const (
 // the packet originated on the sending director (compare RFC 5082).
 const hopLimit = 255
 
-// forwardedHopLimit is that of a probe that has passed a director, or imitates such a packet.
-const forwardedHopLimit = hopLimit - 1
-
 // segment is a TCP segment without data, with its Ethernet and IP addresses.
 type segment struct {
 	fromMAC, toMAC [6]byte
@@ -80,7 +77,7 @@ func (s segment) marshal() []byte {
 	from, to := s.from.Addr().AsSlice(), s.to.Addr().AsSlice()
 	hops := byte(hopLimit)
 	if s.forwarded {
-		hops = forwardedHopLimit
+		hops--
 	}
 	if s.to.Addr().Is6() {
 		header := make([]byte, ipv6Len)
