@@ -42,7 +42,7 @@ func withoutFlow(e *evidence) outcome {
 	case e.own != nil && e.own.connected:
 		o.status, o.problem = diagnose.Unknown, answeredByOtherHost(e)
 		o.caveat = "The connection succeeded, but no director recognized it."
-	case request.Requests >= minRepeatedRequests, request.Requests > 0 && e.own != nil:
+	case request.Requests >= minRepeatedRequests && request.From == e.client, request.Requests > 0 && e.own != nil:
 		o.problem = notResolved(e, request)
 	case e.own == nil:
 		o.status, o.problem = diagnose.Unknown, nothingArrived(e, len(others) > 0)

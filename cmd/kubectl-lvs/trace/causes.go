@@ -84,6 +84,7 @@ func notResolved(e *evidence, r telemetry.Resolution) *Problem {
 	return problem(diagnose.CauseNotResolved,
 		"ARP inspection or port security drops the director's replies.",
 		"Another host answers for the VIP too.").
+		also(r.From != e.client, "If "+r.From.String()+" is not the client or its router, a router blocks the client or lacks a route.").
 		also(r.Requests == 1, "A filter of the switch or hypervisor drops packets for the VIP.").
 		nextNeighbor(e)
 }
@@ -147,12 +148,14 @@ func droppedOnNode(r *route) *Problem {
 func noAnswer(r *route) *Problem {
 	refused := len(r.e.everywhere(r.client).toClient().of(refusals...)) > 0 || r.e.own.wasRefused()
 	server := r.e.nameOf(r.server)
-	isHidden := r.delivery == byDirector && len(forwarded(r.director)) == 0
+	if r.isHidden() && !r.isReset() {
+		return lostAfterDirector(r)
+	}
 	p := problem(CauseServerSilent).
 		also(r.delivery == toHost, "The server lacks the VIP or the tunnel, or has no route to the client.").
 		also(r.delivery == toHost, filtersClients).
 		also(r.delivery == toHost, filtersVIP).
-		also(r.usesNAT() && !isHidden, "The server's route to the client does not use the pool's gateway.").
+		also(r.usesNAT(), "The server's route to the client does not use the pool's gateway.").
 		also(true, "A firewall or a policy at the server drops the client's packets, or the application is overloaded.")
 	if refused {
 		p = problem(diagnose.CauseNotListening,
@@ -168,11 +171,17 @@ func noAnswer(r *route) *Problem {
 		return p.next("Compare the targetPort with the pod's port", "kubectl -n %s describe pod %s", r.e.namespace, pod)
 	case refused:
 		return p.next("List the listening sockets on "+server, "ss -lntup")
-	case isHidden:
-		return p.next("Watch the packets on "+r.director.node, "tcpdump -eni any port %d", r.e.target.Port)
 	default:
 		return p.next("Watch the client's packets on "+server, "tcpdump -eni any host %s", r.client.Addr())
 	}
+}
+
+// lostAfterDirector covers a director whose forwarding the trace cannot see.
+func lostAfterDirector(r *route) *Problem {
+	return problem(CauseNotLocated, "The firewall of "+r.director.node+" drops or rejects the client's packets.").
+		also(r.e.proxied, "kube-proxy has no working endpoint.").
+		also(true, "The server does not answer, or a firewall or a policy protects it.").
+		next("On "+r.director.node+", look for a rule first", "nft list ruleset")
 }
 
 func replyDroppedOnNode(r *route) *Problem {

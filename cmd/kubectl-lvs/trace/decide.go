@@ -139,7 +139,8 @@ func evaluateDatagrams(r *route) outcome {
 	hops, gap := follow(slices.Concat(requests, replyStages(r, telemetry.Data), []stage{{name: "into the client"}}))
 	toClient := r.e.everywhere(r.client).toClient()
 	hasReacted := len(toClient.of(telemetry.Data)) > 0 || len(toClient.of(refusals...)) > 0
-	mayNeedNoReply := !hasReacted && len(hops) > len(requests)
+	// Without a reply, nothing tells a drop at the last request stage from an eBPF redirect.
+	mayNeedNoReply := !hasReacted && len(hops) >= len(requests)
 	switch {
 	case gap != nil && !mayNeedNoReply:
 		return outcome{status: diagnose.Failed, hops: hops, problem: gap.explain(r)}

@@ -126,8 +126,14 @@ func (r *route) seesServer() bool {
 	if len(r.last.out().toServer().translated()) > 0 {
 		return true
 	}
-	return r.delivery == toNode && r.e.routesToPods(r.last.node)
+	// A reset shows that eBPF has delivered the packet unseen.
+	return r.delivery == toNode && r.e.routesToPods(r.last.node) && !r.isReset()
 }
+
+func (r *route) isReset() bool { return len(r.replies().of(telemetry.Reset)) > 0 }
+
+// isHidden reports whether the director may have passed the flow on unseen.
+func (r *route) isHidden() bool { return r.delivery == byDirector && len(forwarded(r.director)) == 0 }
 
 // isAsymmetric reports whether replies leave through no interface on which requests arrive.
 func (r *route) isAsymmetric() bool {
@@ -138,7 +144,7 @@ func (r *route) isAsymmetric() bool {
 }
 
 func (r *route) usesNAT() bool {
-	return r.e.masqueraded || r.e.servers[r.server].method == netstate.NAT.String()
+	return r.e.servers[r.server].method == netstate.NAT.String()
 }
 
 // isSettled reports whether all nodes could see an attempt of the flow, and its replies.

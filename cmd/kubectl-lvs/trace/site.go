@@ -44,7 +44,11 @@ func describe(state *cluster.State, chosen *selection, ports cluster.Ports) site
 	}
 	for _, d := range state.Pool(vs.Spec.DirectorPoolName) {
 		s.directors = append(s.directors, d.Name)
-		s.networks = append(s.networks, s.addNode(d.Name, d.Status.Addresses)...)
+		s.addNode(d.Name, d.Status.Addresses)
+		s.networks = append(s.networks, prefixesOf(d.Status.Addresses)...)
+		for _, link := range d.Status.SecondaryInterfaces {
+			s.networks = append(s.networks, prefixesOf(link.UnnumberedNetworks)...)
+		}
 		s.usesBGP = s.usesBGP || cluster.UsesBGP(d)
 		live := ports.Find(cluster.Reporter{Component: cluster.Director, Node: d.Name}, chosen.service.Target)
 		if live == nil || port.Announced {
@@ -66,14 +70,19 @@ func describe(state *cluster.State, chosen *selection, ports cluster.Ports) site
 	return s
 }
 
-func (s *site) addNode(name string, addresses []string) (prefixes []netip.Prefix) {
-	for _, text := range addresses {
+func prefixesOf(texts []string) (prefixes []netip.Prefix) {
+	for _, text := range texts {
 		if prefix, err := netip.ParsePrefix(text); err == nil {
-			s.nodeAt[prefix.Addr()] = name
 			prefixes = append(prefixes, prefix)
 		}
 	}
 	return prefixes
+}
+
+func (s *site) addNode(name string, addresses []string) {
+	for _, prefix := range prefixesOf(addresses) {
+		s.nodeAt[prefix.Addr()] = name
+	}
 }
 
 func (s *site) addServer(state *cluster.State, from *telemetry.Server) {

@@ -36,10 +36,9 @@ func requestStages(r *route, kinds ...telemetry.PacketKind) []stage {
 	director := cmp.Or(r.director.node, "the director")
 	server := r.e.nameOf(r.server)
 	sent := forwarded(r.director)
-	isHidden := r.delivery == byDirector && len(sent) == 0
 	stages := []stage{
 		newStage("into "+director, r.director.complete, arrivals(r.director), kinds, acknowledgmentLost),
-		newStage("out of "+director, r.director.complete && !isHidden, sent, kinds, droppedOnDirector),
+		newStage("out of "+director, r.director.complete && !r.isHidden(), sent, kinds, droppedOnDirector),
 	}
 	if stages[1].seen != "" && r.next.IsValid() {
 		stages[1].seen += ", to " + r.e.nameOf(r.next)
