@@ -59,6 +59,8 @@ type Chain struct {
 	Command string `json:"command,omitempty"`
 	// Unreadable means that the chain belongs to iptables-legacy, so it is only a suspect.
 	Unreadable bool `json:"unreadable,omitempty"`
+	// Uncertain means that a rule which cannot be evaluated, such as an ipset, may accept the named source.
+	Uncertain bool `json:"uncertain,omitempty"`
 }
 
 // ServerProbe is the result for one real server or node.

@@ -23,12 +23,14 @@ func printReport(out io.Writer, report diagnose.Report) {
 }
 
 func printSteps(out io.Writer, steps []diagnose.Step) {
-	marks := map[diagnose.Status]string{
-		diagnose.OK: "ok", diagnose.Failed: "FAIL", diagnose.Unknown: "?", diagnose.Skipped: "-", diagnose.Untested: "untested",
-	}
+	marks := map[diagnose.Status]string{diagnose.OK: "ok", diagnose.Failed: "FAIL", diagnose.Unknown: "?", diagnose.Skipped: "-"}
 	var rows [][]string
 	for _, step := range steps {
-		rows = append(rows, []string{marks[step.Status], step.Name, step.Observed[0]})
+		mark := marks[step.Status]
+		if step.Untested {
+			mark = "untested"
+		}
+		rows = append(rows, []string{mark, step.Name, step.Observed[0]})
 		for _, detail := range step.Observed[1:] {
 			rows = append(rows, []string{"", "", "  " + detail})
 		}

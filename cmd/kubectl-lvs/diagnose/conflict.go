@@ -36,7 +36,7 @@ func (e *evidence) conflict() (finding, bool) {
 	}
 	slices.Sort(notes)
 	// This is no failure, because every director forwards the VIP's packets.
-	return found(Untested, "%s announces the VIP, but clients can also resolve it to a director's second interface", e.active).
+	return untested(OK, "%s announces the VIP, but clients can also resolve it to a director's second interface", e.active).
 		with(slices.Compact(notes)...), len(notes) > 0
 }
 

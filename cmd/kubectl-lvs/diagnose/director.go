@@ -113,7 +113,7 @@ func (e *evidence) seenByStandby() finding {
 			fix(sectionToDirector, "Allow the VIP in the port security of the switch or hypervisor. Until then, try another director",
 				"kubectl lvs handover %s", e.active)
 	case e.port.Announced:
-		return found(Untested, "%s announces the VIP; no standby could confirm that", e.active)
+		return untested(OK, "%s announces the VIP; no standby could confirm that", e.active)
 	default:
 		return found(Unknown, "the status names %s, but is stale if no director runs", e.active)
 	}

@@ -52,15 +52,16 @@ func standbyPasses(e *evidence, from string) finding {
 	switch ready := e.condition(v1alpha1.ConditionReady); {
 	case ready.Reason == v1alpha1.ReasonDroppedBeforeIPVS:
 		return e.dropped(chain, passes+", but clients' packets do not")
-	case standbyEvaluated && drops(forStandby):
-		// The connection disproves the evaluation, so a rule that cannot be evaluated accepts packets.
-		return found(Untested, "%s, but %s may treat clients differently", passes, chain.Name).with(chain.Advice)
+	case chain.Uncertain, standbyEvaluated && drops(forStandby):
+		// A rule that cannot be evaluated may accept the client. One must have accepted the standby.
+		return untested(OK, "%s, but %s may treat clients differently", passes, chain.Name).with(chain.Advice)
 	case evaluated:
 		return e.dropped(chain, fmt.Sprintf("%s, but packets from %s do not", passes, e.client))
 	case !drops(forNeighbors):
 		return found(OK, "%s", passes).with(chain.Name + " admits the directors' network, but not all clients; test one with --from")
 	default:
-		return found(Unknown, "%s, but %s appears to drop clients' packets", passes, chain.Name).
+		// An allowlist looks the same, so only a client's address can decide.
+		return untested(OK, "%s, but %s appears to drop clients' packets", passes, chain.Name).
 			with(chain.Advice, "if it should admit only some clients, test one with --from")
 	}
 }
@@ -74,7 +75,7 @@ func standbyFails(e *evidence, from string) finding {
 	tunnel := slices.IndexFunc(hops, func(h hop) bool { return h.tunneled })
 	switch {
 	case drops(chain) && evaluated && !drops(forClient):
-		return found(Untested, "%s on %s drops the probes of %s, but admits %s", chain.Name, e.active, from, e.client)
+		return untested(OK, "%s on %s drops the probes of %s, but admits %s", chain.Name, e.active, from, e.client)
 	case drops(chain):
 		return e.dropped(chain, fails)
 	case serversStatus(e) == Unknown, serversIgnore(e, from):
@@ -104,7 +105,7 @@ func firewallRules(e *evidence) finding {
 	case drops(chain):
 		return found(Unknown, "%s on %s appears to drop clients' packets", chain.Name, e.active).with(chain.Advice)
 	default:
-		return found(Untested, "no nftables chain on %s drops clients' packets, but no connection could confirm that", e.active)
+		return untested(OK, "no nftables chain on %s drops clients' packets, but no connection could confirm that", e.active)
 	}
 }
 

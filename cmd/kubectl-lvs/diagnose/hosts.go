@@ -38,7 +38,7 @@ func (e *evidence) remoteServers() finding {
 	}
 	switch {
 	case !e.port.CanProbe():
-		return found(Untested, "only a health check can test the servers of %s", e.port.Name())
+		return untested(Skipped, "only a health check can test the servers of %s", e.port.Name())
 	case accepting < min(len(servers), telemetry.MaxProbedServers):
 		return found(Unknown, "%d of %d servers could not be tested", len(servers)-accepting, len(servers))
 	default:

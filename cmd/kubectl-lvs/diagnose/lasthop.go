@@ -96,20 +96,20 @@ func (e *evidence) lastHop() finding {
 		return found(Skipped, "no pod is reached through its node")
 	}
 	var problems []finding
-	var untested, bypassed []string
+	var unknown, bypassed []string
 	for i := range hops {
 		h := &hops[i]
 		f, broken := e.brokenHop(h)
 		switch policy := e.objects.policyOf(h); {
 		case broken && f.problem.Cause == CauseDroppedOnNode && policy != "":
-			untested = append(untested, "the pods on "+h.name+" do not answer the director, but NetworkPolicy "+policy+
+			unknown = append(unknown, "the pods on "+h.name+" do not answer the director, but NetworkPolicy "+policy+
 				" admits only some addresses; test from one of them")
 		case broken:
 			problems = append(problems, f)
 		case h.fromDirector.VIP == "" && !h.counted && len(h.fromAgent.Servers) == 0:
-			untested = append(untested, h.name+" could not be tested")
+			unknown = append(unknown, h.name+" could not be tested")
 		case h.fromDirector.VIP == "" && h.silentToAgent() && policy != "":
-			untested = append(untested, "the pods on "+h.name+" do not answer its agent, but NetworkPolicy "+policy+" admits only some addresses")
+			unknown = append(unknown, "the pods on "+h.name+" do not answer its agent, but NetworkPolicy "+policy+" admits only some addresses")
 		case h.fromDirector.VIP == "":
 			bypassed = append(bypassed, "only its own agent has tested "+h.name+", which bypasses the node's firewall and network policies")
 		}
@@ -117,13 +117,13 @@ func (e *evidence) lastHop() finding {
 	switch {
 	case len(problems) > 0:
 		return firstOf(problems)
-	case len(untested) > 0:
-		return found(Unknown, "%d of %d nodes reach their %s", len(hops)-len(untested), len(hops), backends(e.vs)).with(untested...)
+	case len(unknown) > 0:
+		return found(Unknown, "%d of %d nodes reach their %s", len(hops)-len(unknown), len(hops), backends(e.vs)).with(unknown...)
 	case !e.port.CanProbe():
-		return found(Untested, "%d nodes have rules for their %s; only a health check can test a %s port",
+		return untested(OK, "%d nodes have rules for their %s; only a health check can test a %s port",
 			len(hops), backends(e.vs), e.target.Protocol)
 	case len(bypassed) > 0:
-		return found(Untested, "no director could probe %d of %d nodes", len(bypassed), len(hops)).with(bypassed...).with(unusedTunnels(hops)...)
+		return untested(OK, "no director could probe %d of %d nodes", len(bypassed), len(hops)).with(bypassed...).with(unusedTunnels(hops)...)
 	default:
 		return found(OK, "%d of %[1]d nodes reach their %s", len(hops), backends(e.vs))
 	}

@@ -18,12 +18,16 @@ func networkDrops(e *evidence) bool {
 		return false
 	}
 	chain, _ := chainForStandby(e, from)
-	passesLegacyRules := !drops(chain) && scheduledDuringProbes(e)
-	passesFirewall := chain == nil || passesLegacyRules
 	reachesServer := slices.ContainsFunc(e.probes[directorOn(e.active)].Servers, func(s telemetry.ServerProbe) bool {
 		return s.VIP == telemetry.Accepted
 	})
-	return passesFirewall && reachesServer && serversStatus(e) == OK && !serversIgnore(e, from)
+	return passesFirewall(e, chain) && reachesServer && serversStatus(e) == OK && !serversIgnore(e, from)
+}
+
+// passesFirewall reports whether a probe has passed the chain that the active director found for its source.
+func passesFirewall(e *evidence, chain *telemetry.Chain) bool {
+	passesLegacyRules := !drops(chain) && scheduledDuringProbes(e)
+	return chain == nil || passesLegacyRules
 }
 
 // scheduledDuringProbes reports whether connections have reached IPVS on the active director.

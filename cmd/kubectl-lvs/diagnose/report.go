@@ -13,14 +13,12 @@ const Troubleshooting = "https://github.com/lvs-operator/lvs-operator/blob/main/
 // Status is the result of a step, a path or a report.
 type Status string
 
-// The statuses. Only a step can be Skipped, which means that it does not apply, or Untested, which means that
-// no probe can test it on this site. Unlike Unknown, neither affects the status of the path.
+// The statuses. Only a step can be Skipped, which means that it does not apply.
 const (
-	OK       Status = "ok"
-	Failed   Status = "failed"
-	Unknown  Status = "unknown"
-	Skipped  Status = "skipped"
-	Untested Status = "untested"
+	OK      Status = "ok"
+	Failed  Status = "failed"
+	Unknown Status = "unknown"
+	Skipped Status = "skipped"
 )
 
 func worse(a, b Status) Status {
@@ -60,6 +58,8 @@ type Path struct {
 type Step struct {
 	Name   string `json:"name"`
 	Status Status `json:"status"`
+	// Untested qualifies OK or Skipped: no fault is known, but no probe could test the step for clients.
+	Untested bool `json:"untested,omitempty"`
 	// Observed has a summary, followed by details.
 	Observed []string `json:"observed"`
 }
@@ -122,12 +122,19 @@ const (
 // finding is what a step returns.
 type finding struct {
 	status   Status
+	untested bool
 	observed []string
 	problem  *Problem
 }
 
 func found(status Status, format string, args ...any) finding {
 	return finding{status: status, observed: []string{fmt.Sprintf(format, args...)}}
+}
+
+func untested(status Status, format string, args ...any) finding {
+	f := found(status, format, args...)
+	f.untested = true
+	return f
 }
 
 // failure starts a failed finding, which fix completes.
@@ -156,14 +163,14 @@ func (f finding) with(details ...string) finding {
 }
 
 func (p *Path) add(name string, f finding) {
-	p.Steps = append(p.Steps, Step{Name: name, Status: f.status, Observed: f.observed})
+	p.Steps = append(p.Steps, Step{Name: name, Status: f.status, Untested: f.untested, Observed: f.observed})
 	p.Status, p.Problem = worse(p.Status, f.status), f.problem
 	p.Summary = p.summarize()
 }
 
 // summarize says "answers" only if a connection has shown it, and then says from where.
 func (p *Path) summarize() string {
-	const untested = "no fault was found, but the steps with ? were not tested."
+	const incomplete = "no fault was found, but the steps with ? were not tested."
 	verb := "answer"
 	if p.Egress {
 		verb = "work"
@@ -174,7 +181,7 @@ func (p *Path) summarize() string {
 	case p.Status == Unknown && p.AnswersFrom != "":
 		return fmt.Sprintf("Unknown whether clients reach %s: %s does, but see the steps with ?.", p.Subject, p.AnswersFrom)
 	case p.Status == Unknown:
-		return fmt.Sprintf("Unknown whether %s %ss: %s", p.Subject, verb, untested)
+		return fmt.Sprintf("Unknown whether %s %ss: %s", p.Subject, verb, incomplete)
 	case p.Egress:
 		return p.Subject + " works."
 	case p.AnswersFrom != "":

@@ -40,7 +40,9 @@ func TestAntiSpoofingFilter(t *testing.T) {
 		{"iptables-legacy drops", []change{silentThrough, legacy}, "DroppedBeforeIPVS", ""},
 		{"the server refuses the standby", []change{serverIgnores("b")}, "unknown", "may admit only clients"},
 		{"the pod is on the standby", []change{withPod, onStandby, silentThrough}, "ok", "no connection tested"},
-		{"only clients show it", []change{halfOpen(0, 3)}, "HandshakesStall", "anti-spoofing"},
+		{"iptables-legacy drops before that pod", []change{onStandby, silentThrough, legacy}, "DroppedBeforeIPVS", ""},
+		{"only clients show it", []change{onStandby, silentThrough, halfOpen(0, 3)}, "HandshakesStall", "anti-spoofing"},
+		{"the server refuses one neighbor", []change{halfOpen(0, 3)}, "ok", "return path untested"},
 	})
 }
 
@@ -48,9 +50,11 @@ func TestFirewallBySource(t *testing.T) {
 	nodes := chainAdmits("192.0.2.20/30", "2001:db8::20/126")
 	office := chainAdmits("203.0.113.0/24")
 	remote := fromClient("203.0.113.7")
+	uncertain := func(s *site) { s.probes["a"].Firewall.Uncertain = true }
 	reported := func(s *site) { s.vs.Status.Conditions[2].Reason = v1alpha1.ReasonDroppedBeforeIPVS }
 	wantResults(t, []siteCase{
-		{"only nodes", []change{nodes}, "unknown", "chain input"},
+		{"only nodes", []change{nodes}, "ok", "chain input appears to drop"},
+		{"a client in an ipset", []change{nodes, remote, uncertain}, "ok", "firewall untested"},
 		{"a dropped client", []change{nodes, remote}, "DroppedBeforeIPVS", "ufw allow"},
 		{"IPv6", []change{overIPv6, nodes, fromClient("2001:db8::7")}, "DroppedBeforeIPVS", "ufw allow"},
 		{"counted drops", []change{nodes, reported}, "DroppedBeforeIPVS", "ufw allow"},
@@ -58,7 +62,7 @@ func TestFirewallBySource(t *testing.T) {
 		{"the whole network", []change{chainAdmits("192.0.2.0/24")}, "ok", "not all clients"},
 		{"only clients", []change{office, silentThrough, remote}, "ok", "firewall untested"},
 		{"a disproved evaluation", []change{office, fromClient("192.0.2.7")}, "ok", "firewall untested"},
-		{"an older director", []change{chainAdmits(), remote}, "unknown", "chain input"},
+		{"an older director", []change{chainAdmits(), remote}, "ok", "chain input"},
 		{"an admitted client on one node", []change{oneNode, office, remote}, "ok", ""},
 	})
 }
@@ -79,7 +83,7 @@ func TestOnlyConnectionsCountAsTests(t *testing.T) {
 	wantResults(t, []siteCase{
 		{"two directors", []change{withPod}, "ok", "192.0.2.1:80/TCP answers from b."},
 		{"one node", []change{oneNode}, "ok", "no connection tested"},
-		{"its announcement", []change{oneNode}, "ok", "announced untested"},
+		{"its announcement", []change{oneNode}, "ok", "announced untested, as ok"},
 		{"its last hop", []change{oneNode}, "ok", "last hop untested"},
 		{"UDP", []change{overUDP}, "ok", "VIP on server untested"},
 		{"UDP to pods", []change{withPod, overUDP}, "ok", "last hop untested"},

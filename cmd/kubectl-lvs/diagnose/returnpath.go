@@ -30,7 +30,9 @@ func (e *evidence) returnPath() finding {
 			continue // Its node has the handshakes, and shares the address with a pod in the host network.
 		}
 		probe := e.probed(server.Address)
-		if stalls(probe.Routed) || stalls(sum(probe.Routed, probe.OnLink)) {
+		// A standby is a neighbor too. If it connects, the server may only be refusing another one.
+		allStall := stalls(sum(probe.Routed, probe.OnLink)) && answersFrom(e) == ""
+		if stalls(probe.Routed) || allStall {
 			return stalledHandshakes(e, server, probe)
 		}
 		routed = sum(routed, probe.Routed)
@@ -51,14 +53,14 @@ func withoutLoss(e *evidence, routed, onLink telemetry.Handshakes, replies bool)
 		return found(Unknown, "not tested")
 	case routed.Completed == 0 && e.tunnelsUntested():
 		return found(Unknown, "no connection has tested the tunnels; connect from behind a router, and try again")
-	case onlyHalfOpen(routed), onlyHalfOpen(onLink):
-		return found(Untested, "clients have not completed their handshakes, but the attempts are too few to show a fault")
 	case routed.Completed > 0:
 		return found(OK, "replies reach clients behind a router")
+	case onlyHalfOpen(routed), onlyHalfOpen(onLink):
+		return untested(OK, "some clients have not completed their handshakes, which alone shows no fault")
 	case replies, reachesStandby, onLink.Completed > 0:
 		return found(OK, "replies reach the directors' network; the way to clients behind a router was not tested")
 	default:
-		return found(Untested, "no handshake could test it, and no loss is reported")
+		return untested(Skipped, "no handshake could test it, and no loss is reported")
 	}
 }
 

@@ -105,7 +105,7 @@ func (r *routing) sessions() finding {
 	case len(advertising) > 0 && r.mayBeWithdrawn():
 		return found(Unknown, "the route is withdrawn unless a port of the VIP has a usable server").with(details...)
 	case len(advertising) > 0:
-		return found(Untested, "%s routes are advertised by %s; only the router can show whether it accepts them",
+		return untested(OK, "%s routes are advertised by %s; only the router can show whether it accepts them",
 			family, strings.Join(advertising, ", ")).with(details...)
 	case r.policy.Announce != v1alpha1.AnnounceBGP && onLink(r.pool, r.vip):
 		return found(Skipped, "no router receives %s routes, but the VIP is on the directors' network", family).with(details...)

@@ -71,7 +71,7 @@ func mayDropOwnProbe(e *evidence, standby *v1alpha1.Director) bool {
 		return slices.ContainsFunc(e.port.Servers, func(s telemetry.Server) bool { return s.Weight > 0 && s.Address.Addr() == own.Addr() })
 	}
 	chain, _ := chainForStandby(e, standby.Name)
-	return !drops(chain) && slices.ContainsFunc(addressesOf(standby, e.target.VIP), isServer)
+	return passesFirewall(e, chain) && slices.ContainsFunc(addressesOf(standby, e.target.VIP), isServer)
 }
 
 // drops reports whether a chain was found by its rules, and is more than a suspect.

@@ -162,10 +162,10 @@ func (e *evidence) directServers() finding {
 	case accepting+plausible < min(len(servers), telemetry.MaxProbedServers):
 		return found(Unknown, "%d of %d servers could not be tested", len(servers)-accepting-plausible, len(servers))
 	case !e.port.CanProbe():
-		return found(Untested, "%d of %d servers have the VIP; only a health check can test their %s port",
+		return untested(OK, "%d of %d servers have the VIP; only a health check can test their %s port",
 			plausible, len(servers), e.target.Protocol)
 	case plausible > 0:
-		return found(Untested, "%d of %d servers are up, but no director could send them a packet for the VIP", plausible, len(servers))
+		return untested(OK, "%d of %d servers are up, but no director could send them a packet for the VIP", plausible, len(servers))
 	default:
 		return found(OK, "%d of %d servers accept a connection, and none answers ARP or NDP for the VIP", accepting, len(servers))
 	}

@@ -90,6 +90,11 @@ func diagnoseSite(t *testing.T, changes []change) (result, text string) {
 	}
 	path := report.Paths[0]
 	text = fmt.Sprintln(path.Steps, path.Summary, path.Problem)
+	for _, step := range path.Steps {
+		if step.Untested {
+			text += fmt.Sprintln(step.Name, "untested, as", step.Status)
+		}
+	}
 	if path.Problem != nil {
 		return path.Problem.Cause, text
 	}

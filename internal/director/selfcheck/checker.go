@@ -237,7 +237,10 @@ func describeFirst(chains []firewall.Chain, packet firewall.Packet) *telemetry.C
 		return nil
 	}
 	first := chains[0]
-	return &telemetry.Chain{Name: first.String(), Advice: first.Advice(packet), Command: first.Command(packet), Unreadable: first.Legacy}
+	return &telemetry.Chain{
+		Name: first.String(), Advice: first.Advice(packet), Command: first.Command(packet),
+		Unreadable: first.Legacy, Uncertain: first.Uncertain,
+	}
 }
 
 func (c *Checker) findChains(ctx context.Context) map[netstate.ServiceKey]Dropped {

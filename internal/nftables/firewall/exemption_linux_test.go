@@ -66,3 +66,18 @@ func TestReversePathFilterAfterARuleThatCannotBeEvaluated(t *testing.T) {
 		}
 	}
 }
+
+func TestNamedClientAfterARuleThatCannotBeEvaluated(t *testing.T) {
+	packet := Packet{
+		Interface: "eth0", Source: netip.MustParseAddr("203.0.113.7"), VIP: netip.MustParseAddr("192.0.2.1"), Protocol: netstate.TCP, Port: 80,
+	}
+	for uncertain, first := range map[bool][]expr.Any{
+		true:  rule([]expr.Any{&expr.Match{Name: "set"}}, accept()),
+		false: rule(from("eth1"), accept()),
+	} {
+		rules := filterAt(nftables.ChainHookInput, nftables.ChainPolicyDrop, first)
+		if got, err := find(t.Context(), rules, packet); err != nil || len(got) != 1 || got[0].Uncertain != uncertain {
+			t.Errorf("got %#v, want one chain with Uncertain %t; error: %v", got, uncertain, err)
+		}
+	}
+}

@@ -38,7 +38,8 @@ type Chain struct {
 	Legacy bool
 	// ReversePath means that the chain drops the packet because of its SourceRoute.
 	ReversePath bool
-	// Uncertain means that a rule before the reverse path filter may accept the packet, but cannot be evaluated.
+	// Uncertain means that an earlier rule may accept the packet, but cannot be evaluated. It is set only for a reverse
+	// path filter, or for a client with a Source.
 	Uncertain bool
 }
 
@@ -191,14 +192,16 @@ func (w walk) droppedBy(ctx context.Context, base *nftables.Chain) (name string,
 	if err != nil || got.outcome != dropped {
 		return "", false, err
 	}
-	if w.packet.SourceRoute == RouteBack {
+	switch {
+	case w.packet.SourceRoute != RouteBack:
+		symmetric := w
+		symmetric.packet.SourceRoute = RouteBack
+		usual, err := symmetric.base(ctx, base)
+		if err != nil || usual == got {
+			return "", false, err
+		}
+	case w.packet.Reply, !w.packet.Source.IsValid():
 		return got.chain, false, nil
-	}
-	symmetric := w
-	symmetric.packet.SourceRoute = RouteBack
-	usual, err := symmetric.base(ctx, base)
-	if err != nil || usual == got {
-		return "", false, err
 	}
 	w.optimistic = true
 	best, err := w.base(ctx, base)
@@ -222,7 +225,7 @@ func (w walk) chain(ctx context.Context, name string, depth int) (decision, erro
 		return decision{}, err
 	}
 	for i, rule := range rules {
-		e := evaluation{packet: w.packet, optimistic: w.optimistic, elements: func(set string) ([]nftables.SetElement, error) {
+		e := evaluation{packet: w.packet, optimistic: w.assumesMatch(rule), elements: func(set string) ([]nftables.SetElement, error) {
 			return w.rules.elements(w.table, set)
 		}}
 		verdict, err := e.rule(rule.Exprs)
@@ -238,6 +241,21 @@ func (w walk) chain(ctx context.Context, name string, depth int) (decision, erro
 		}
 	}
 	return decision{}, nil
+}
+
+// assumesMatch limits the optimism for a client to sets, which hold allowlists. Otherwise ufw's other matches would
+// make each of its drops uncertain.
+func (w walk) assumesMatch(rule *nftables.Rule) bool {
+	if !w.optimistic || w.packet.SourceRoute != RouteBack {
+		return w.optimistic
+	}
+	return slices.ContainsFunc(rule.Exprs, func(e expr.Any) bool {
+		if match, ok := e.(*expr.Match); ok {
+			return match.Name == "set"
+		}
+		_, isLookup := e.(*expr.Lookup)
+		return isLookup
+	})
 }
 
 // follow applies the verdict of the rule at a position, and reports whether that ends its chain. A drop does not

@@ -81,7 +81,7 @@ export function diagnosis({path, target, message, time}) {
   if (!path) return message ? el('div', 'why', el('p', 'muted', message)) : el('div');
   const {problem} = path;
   const advice = problem ?? {remedy: 'If a client still fails, follow a real connection', command: `kubectl lvs why '${target}' --trace`};
-  const mark = ({status}) => badge(status === 'unknown' ? '?' : status, colors[status]);
+  const mark = ({status, untested}) => untested ? badge('untested') : badge(status === 'unknown' ? '?' : status, colors[status]);
   return el('div', 'why',
     table([], path.steps.map(step => [mark(step), step.name, step.observed.map(line => el('div', '', line))])),
     el('p', '', el('strong', '', path.summary)),
