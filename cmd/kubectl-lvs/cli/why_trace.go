@@ -73,6 +73,7 @@ func (s *session) whyWithTrace(ctx context.Context, q diagnose.Query, o trace.Op
 	if report.Report, err = diagnose.Run(ctx, s.client, state, q); err != nil {
 		return err
 	}
+	traced.Explain(report.Report)
 	report.Gaps = cluster.MergeGaps(report.Gaps, gaps...)
 	// The probes cover all servers, so one working connection does not refute their fault.
 	if traced != nil && report.Status != diagnose.Failed {

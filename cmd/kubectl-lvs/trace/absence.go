@@ -2,6 +2,7 @@ package trace
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -30,6 +31,9 @@ func withoutFlow(e *evidence) outcome {
 	}
 	others := otherClients(e)
 	gap := hop(diagnose.Failed, "into a director", "no packet")
+	if isMisaddressed(e) {
+		gap.Observed = append(gap.Observed, "nodes saw the packets, addressed to another MAC address")
+	}
 	if len(others) > 0 {
 		gap.Observed = append(gap.Observed, "packets arrived from "+strings.Join(others, ", "))
 	}
@@ -76,6 +80,13 @@ func unobserved(e *evidence, o outcome, isNode bool) outcome {
 		o.hops = append(o.hops, hop(diagnose.Failed, "into the client", e.own.failure))
 	}
 	return o
+}
+
+// isMisaddressed reports whether a switch has flooded the client's frames for a MAC address that no node has.
+func isMisaddressed(e *evidence) bool {
+	return slices.ContainsFunc(e.clients(), func(client netip.AddrPort) bool {
+		return slices.ContainsFunc(e.everywhere(client).toServer(), func(p telemetry.Packets) bool { return p.OtherHost })
+	})
 }
 
 func otherClients(e *evidence) (addresses []string) {

@@ -26,6 +26,7 @@ const (
 const (
 	filtersClients = "An anti-spoofing filter of the switch or hypervisor keeps the director from sending with the client's address."
 	filtersVIP     = "An anti-spoofing filter of the switch or hypervisor drops packets from the VIP."
+	wrongNeighbor  = "The client or its router has a stale or static ARP or NDP entry for the VIP, or another host's."
 	oneWayFirewall = "A stateful firewall or a router sees only one direction of the connection, and drops it."
 )
 
@@ -49,7 +50,7 @@ func (p *Problem) next(remedy, command string, args ...any) *Problem {
 }
 
 func (p *Problem) nextNeighbor(e *evidence) *Problem {
-	return p.next("On the client or its router, compare the VIP's MAC address with the active Director's status.mac",
+	return p.next("On the client or its router, compare the VIP's ARP or NDP entry with the active Director's status.mac",
 		"ip neighbor show %s", e.target.VIP)
 }
 
@@ -58,12 +59,15 @@ func (p *Problem) nextTrace(e *evidence, remedy string) *Problem {
 }
 
 func nothingArrived(e *evidence, othersArrive bool) *Problem {
+	if isMisaddressed(e) {
+		return problem(CauseNothingArrived, wrongNeighbor).nextNeighbor(e)
+	}
 	isOnLink := e.sharesNetwork(e.client, e.target.VIP)
 	p := problem(CauseNothingArrived).
 		also(isOnLink, "Wi-Fi, a VLAN or a switch's filter keeps the client's packets, or its ARP or NDP requests, from the director.").
-		also(isOnLink, "The client has another host's MAC address for the VIP.").
 		also(e.usesBGP, "The router's BGP import policy rejects the VIP's route.").
 		also(!isOnLink, "A router or a firewall blocks the client, or has no route to the VIP.").
+		also(isOnLink || !e.usesBGP, wrongNeighbor).
 		also(othersArrive, "NAT changes the client's address to one of those that arrived.").
 		also(true, "The client's own firewall, VPN or routes keep the packets from the network.")
 	switch {
@@ -156,6 +160,7 @@ func noAnswer(r *route) *Problem {
 		also(r.delivery == toHost, filtersClients).
 		also(r.delivery == toHost, filtersVIP).
 		also(r.usesNAT(), "The server's route to the client does not use the pool's gateway.").
+		also(r.delivery == toNode, "The server routes its replies elsewhere, such as into a VPN or through a second interface.").
 		also(true, "A firewall or a policy at the server drops the client's packets, or the application is overloaded.")
 	if refused {
 		p = problem(diagnose.CauseNotListening,
@@ -167,6 +172,8 @@ func noAnswer(r *route) *Problem {
 	case r.e.proxied:
 		return p.also(true, "kube-proxy has no working endpoint.").
 			next("Check the Service's endpoints", "kubectl -n %s get endpointslices", r.e.namespace)
+	case pod != "" && !refused:
+		return p.next("Check the pod's route to the client", "kubectl -n %s exec %s -- ip route get %s", r.e.namespace, pod, r.client.Addr())
 	case pod != "":
 		return p.next("Compare the targetPort with the pod's port", "kubectl -n %s describe pod %s", r.e.namespace, pod)
 	case refused:
@@ -200,7 +207,7 @@ func replyMissing(r *route) *Problem {
 	case len(replies) == 0:
 		return notLocated(r.e, incompleteCapture)
 	case r.isAsymmetric():
-		route := "Replies leave through " + strings.Join(replies.interfaces(), ", ") + ", and a router on that network drops them."
+		route := "Replies leave through " + strings.Join(replies.interfaces(), ", ") + ", where a router or a VPN may drop them."
 		return problem(CauseAsymmetricRoute, route).
 			next("On "+r.last.node+", route replies through the VIP's network. This shows the present route", "ip route get %s", r.client.Addr())
 	default:

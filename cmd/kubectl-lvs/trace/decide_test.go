@@ -77,6 +77,7 @@ var broken = []decision{
 	row("ARP inspection", "", "failed NotResolved: into a director", "answers 3 of 3", timedOut, requests("192.0.2.10", 3)),
 	row("ARP inspection before a router", "", "failed NotResolved: into a director", "", timedOut, routed, requests("192.0.2.254", 3)),
 	row("a stranger's ARP", "", "failed NothingArrived: into a director", "", timedOut, routed, requests("192.0.2.77", 1)),
+	row("a stale ARP entry", "lb1 SYN in eth0 otherhost;", "failed NothingArrived: into a director", "ip neighbor", timedOut, routed),
 	row("a duplicate address", "", "failed AnsweredByOtherHost: into a director", "", connected),
 	row("an input firewall", arrived, "failed DroppedOnDirector: out of lb1", "firewall of lb1", timedOut),
 	row("a rejecting firewall", arrived+"lb1 <ICMP_unreachable out eth0;", "failed DroppedOnDirector: out of lb1", "ICMP", refused),
@@ -89,7 +90,7 @@ var broken = []decision{
 	row("a policy behind a standby", viaStandby, "failed DroppedOnNode: to the server", "firewall of lb1", timedOut, bgp),
 	row("a wrong port", atPod+"worker <RST in cni0 dnat=pod;", "failed NotListening: from pod c (10.0.3.1)", "describe pod c", refused),
 	row("a wrong UDP port", datagrams(atPod)+"worker <ICMP_unreachable in cni0 dnat=pod;", "failed NotListening: from pod c (10.0.3.1)", "", udp),
-	row("a silent pod", atPod, "failed ServerSilent: from pod c (10.0.3.1)", ""),
+	row("a silent pod", atPod, "failed ServerSilent: from pod c (10.0.3.1)", "exec c -- ip route"),
 	row("a silent host", toOutside, "failed ServerSilent: into the client", "lacks the VIP", timedOut),
 	row("a refusing host", toOutside, "failed NotListening: into the client", "", refused),
 	row("a wrong gateway", byNAT, "failed ServerSilent: from 10.70.0.1", "gateway", timedOut),
@@ -163,4 +164,15 @@ func TestIncompleteCapturesRaiseNoAlarm(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestDiagnosisExplainsADirectorThatDoesNotForward(t *testing.T) {
+	for step, want := range map[string]string{"servers": "Diagnosed", "last hop": CauseDroppedOnDirector} {
+		report := decide(newEvidence(arrived))
+		path := diagnose.Path{Steps: []diagnose.Step{{Name: step}}, Problem: &diagnose.Problem{Cause: "Diagnosed"}}
+		report.Explain(diagnose.Report{Paths: []diagnose.Path{path}})
+		if report.Problem.Cause != want || !strings.HasSuffix(report.Summary, ": "+want) {
+			t.Errorf("after the step %s: got %s and %q, want %s", step, report.Problem.Cause, report.Summary, want)
+		}
+	}
 }
