@@ -1,3 +1,12 @@
+# The directors. nodeSelector determines where they run, and each DirectorPool selects its members
+# among them.
+#
+# Default host ports:
+#
+#   port   bound to                 purpose
+#   7956   announcement interface   gossip (TCP and UDP); must be open between directors
+#   7957   the node's address       metrics
+#   7958   127.0.0.1                health
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:

@@ -1,6 +1,14 @@
 {{- if include "lvs-operator.hasManager" . }}
 {{- $keptFlags := include "lvs-operator.keptManagerFlags" . }}
 {{- $manager := include "lvs-operator.managerValues" . | fromYaml }}
+# The manager. It only uses the API server, and forwarding does not depend on it. Additional
+# replicas are standbys, and each needs its own node.
+#
+# Default host ports:
+#
+#   port   bound to             purpose
+#   7962   the node's address   metrics
+#   7963   127.0.0.1            health
 apiVersion: apps/v1
 kind: Deployment
 metadata:

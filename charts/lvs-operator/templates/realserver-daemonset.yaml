@@ -3,6 +3,13 @@
 {{- end }}
 {{- with .Values.realServer }}
 {{- if .enabled }}
+# The agents. They run on all nodes, because any node can have pods that are real servers.
+#
+# Default host ports:
+#
+#   port   bound to             purpose
+#   7960   the node's address   metrics
+#   7961   127.0.0.1            health
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:

@@ -1,6 +1,5 @@
 {{- if include "lvs-operator.hasUninstallHook" . }}
-# A pre-delete hook that makes directors and agents clean up their nodes. Keep these objects in
-# sync with config/uninstall.
+# The uninstall Job makes directors and agents clean up their nodes. The chart runs it as a pre-delete hook.
 {{- $name := include "lvs-operator.uninstall" . }}
 apiVersion: v1
 kind: ServiceAccount
@@ -21,9 +20,11 @@ metadata:
   annotations:
     {{- include "lvs-operator.uninstallRBACHook" . | nindent 4 }}
 rules:
+# The Job annotates every DirectorPool.
 - apiGroups: [lvs-operator.io]
   resources: [directorpools]
   verbs: [list, patch]
+# The Job waits until all Directors are gone and no RealServerNode lists a VIP.
 - apiGroups: [lvs-operator.io]
   resources: [directors, realservernodes]
   verbs: [list]
@@ -31,6 +32,8 @@ rules:
 - apiGroups: [lvs-operator.io]
   resources: [virtualservers]
   verbs: [list]
+# The Job checks whether each Director's node exists and is selected, and finds the nodes that the
+# manager labeled.
 - apiGroups: [""]
   resources: [nodes]
   verbs: [get, list]
@@ -45,10 +48,13 @@ metadata:
   annotations:
     {{- include "lvs-operator.uninstallRBACHook" . | nindent 4 }}
 rules:
+# The director DaemonSet's UID is the annotation's value. The agent DaemonSet's selector shows
+# which nodes have no agent to clean up.
 - apiGroups: [apps]
   resources: [daemonsets]
   resourceNames: [{{ include "lvs-operator.director" . }}, {{ include "lvs-operator.realserver" . }}]
   verbs: [get]
+# The Job deletes the directors' Leases, whose names depend on pools and groups.
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   verbs: [list, delete]
@@ -105,6 +111,7 @@ spec:
 {{- end }}
 
 {{- define "lvs-operator.uninstallSpec" }}
+  # The command has its own timeout and logs what it was waiting for, so retries would not help.
   backoffLimit: 0
   template:
     metadata:
