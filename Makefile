@@ -22,8 +22,13 @@ OUT     := out
 RELEASE  = $(abspath $(OUT)/release/$(VERSION))
 CLUSTER := $(GO) run ./hack/lab
 # tool NAME is the path of a pinned tool; it is built when it is missing.
-tool     = $$($(CLUSTER) tools $(1))
+tool     = $$($(GO) run ./hack/tool $(1))
 
+IS_LINUX := $(filter Linux,$(shell uname -s))
+# Packages that also compile on macOS, with their tests.
+PORTABLE_PACKAGES := ./api/... ./cmd/kubectl-lvs/... ./cmd/manager ./controllers/... \
+  $(addprefix ./internal/,checkpoint cilium conditions election/... health ipam netstate plan/... removal telemetry/...) \
+  $(addprefix ./hack/,apidocs bench/chart image/... manifests tool typecheck) ./test/architecture ./test/docs ./test/goldenplans
 # Packages whose tests need a kernel with IPVS: they run in two guests.
 KERNEL_PACKAGES_1 := ./internal/kernel ./internal/kernel/loopback ./internal/kernel/netdev ./internal/kernel/route ./internal/nftables/failstatic ./internal/nftables/guard ./internal/nftables/lasthop ./internal/flowcache/reconciler ./internal/telemetry/capture
 KERNEL_PACKAGES_2 := ./internal/director/hosts/probe ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/l2/vipprobe ./internal/l2/announce ./internal/realserver ./internal/realserver/pods ./cmd/realserver ./test/rulesets ./test/modules
@@ -102,8 +107,8 @@ test-slow: ## Run the tests that make test omits, and the property tests with mo
 	@GO=$(GO) hack/test.sh slow $(SHARED_GUEST_PACKAGES)
 
 .PHONY: test-unit
-test-unit: ## Run the tests that need nothing but Go.
-	$(GO) test -timeout 20m ./...
+test-unit: ## Run the tests that need nothing but Go. On macOS, it omits the packages that need Linux.
+	$(GO) test -timeout 20m $(if $(IS_LINUX),./...,$(PORTABLE_PACKAGES))
 
 # The controllers are left out, because compiling their dependencies would take most of the time.
 # With more than one CPU, Go 1.26's race detector crashes when two goroutines of a testing/synctest
@@ -256,7 +261,7 @@ e2e-update: e2e-rollback ## Upgrade from earlier versions (FROM) and roll back (
 
 .PHONY: test-release
 test-release: ## Install the files of make release VERSION=... as a user would, also on a cluster, and compare a second build.
-	@test -f $(RELEASE)/checksums.txt || { echo "Run make release VERSION=v0.4.0 first, and pass the same VERSION."; exit 2; }
+	@test -f $(RELEASE)/checksums.txt || { echo "Run make release VERSION=vX.Y.Z first, and pass the same VERSION."; exit 2; }
 	$(GO) test -tags release -count=1 -timeout 60m ./test/artifacts -args -release $(RELEASE)
 	$(GO) test -tags e2e,release -count=1 -timeout 30m -run TestRelease ./test/e2e -args $(LAB_FLAGS) -release $(RELEASE)
 
@@ -337,15 +342,16 @@ verify: ## Generate everything, lint, and fail on any difference or untracked fi
 	if [[ "$$before" != "$$after" || ( -n "$${CI:-}" && -n "$$after" ) ]]; then \
 	  echo "make generate changed the tree, or it holds untracked files:"; git status --short; git --no-pager diff | head -50; exit 1; fi
 	$(GO) mod tidy -diff
-	$(CHECK_BPF)
-	$(GO) build -tags noagent -o /dev/null ./cmd/realserver
-	GOOS=darwin $(GO) build ./api/... ./internal/plan/... ./internal/netstate ./internal/health ./internal/conditions
+	$(if $(shell grep -sx ID=debian /etc/os-release),$(CHECK_BPF),@echo "The object file of the flow cache was not checked: that needs Debian.")
+	GOOS=linux $(GO) build -tags noagent -o /dev/null ./cmd/realserver
+	$(GO) run ./hack/typecheck darwin $(PORTABLE_PACKAGES)
 
 .PHONY: generate
-generate: ## Generate deep copies, CRDs, the API reference and the README's chart.
+generate: ## Generate deep copies, CRDs, config/ from the chart, the API reference and the README's chart.
 	$(call tool,controller-gen) object paths=./api/...
 	$(call tool,controller-gen) crd paths=./api/... output:crd:dir=config/crd
 	cp config/crd/lvs-operator.io_*.yaml charts/lvs-operator/crds/
+	$(GO) run ./hack/manifests
 	$(GO) run ./hack/apidocs
 	$(GO) run ./hack/bench/chart
 
@@ -359,7 +365,7 @@ bpf: ## Compile the flow cache into its committed object file. Installs Debian's
 
 .PHONY: lint
 lint: ## Run the linters.
-	$(call tool,golangci-lint-kube-api-linter) run ./...
+	GOOS=linux $(call tool,golangci-lint-kube-api-linter) run ./...
 	$(call tool,actionlint) -shellcheck= -pyflakes= .github/workflows/*.yaml
 
 .PHONY: fmt
@@ -386,5 +392,5 @@ image: ## Build the image for amd64 and arm64 as out/image, and for this host as
 	@hack/progress.sh image $(GO) run ./hack/image -o $(OUT)/image.tar -layout $(OUT)/image $(if $(ARCH),-arch $(ARCH) -layout-arch $(ARCH))
 
 .PHONY: release
-release: ## Build all artifacts of VERSION=v0.4.0 into out/release. REGISTRY=HOST/PATH also pushes the image and the chart.
-	$(GO) run ./hack/release -version '$(VERSION)' -o '$(RELEASE)' -registry '$(REGISTRY)' -download-url '$(DOWNLOAD_URL)'
+release: ## Build all artifacts of VERSION=vX.Y.Z into out/release. REGISTRY=HOST/PATH also pushes the image and the chart.
+	$(GO) run ./hack/release -version '$(VERSION)' -o '$(RELEASE)' -registry '$(REGISTRY)' -download-url '$(DOWNLOAD_URL)' -source-url '$(SOURCE_URL)'

@@ -14,10 +14,10 @@ slow=$(grep ^Test hack/slow-tests.txt | paste -sd'|')
 # This slow test gives a process two seconds for a health check, so it runs when all others have ended.
 alone=TestHostileChecksFitTheChartsMemoryLimit
 
-KUBEBUILDER_ASSETS=$("$go" run ./hack/lab tools --assets)
-HELM=$("$go" run ./hack/lab tools --helm)
+KUBEBUILDER_ASSETS=$("$go" run ./hack/tool --assets)
+HELM=$("$go" run ./hack/tool --helm)
 export KUBEBUILDER_ASSETS HELM KUBECTL=$KUBEBUILDER_ASSETS/kubectl
-gotestsum=$("$go" run ./hack/lab tools gotestsum)
+gotestsum=$("$go" run ./hack/tool gotestsum)
 
 # on_host NAME ARGUMENT... runs go test. The guest has priority, because its tests have short timeouts.
 # Many tests wait for an API server, so one more package runs than there are CPUs.

@@ -67,7 +67,7 @@ IPVS, on a LAN with hosts outside the cluster:
 	root.AddCommand(
 		upCommand(name), downCommand(name), statusCommand(name), kubeconfigCommand(name), execCommand(name),
 		killCommand(name), startCommand(name), stopCommand(name), cutCommand(name), healCommand(name),
-		loadCommand(name), toolsCommand(), installGCCCommand(),
+		loadCommand(name), installGCCCommand(),
 	)
 	return root
 }

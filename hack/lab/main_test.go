@@ -32,9 +32,6 @@ func TestUsageErrors(t *testing.T) {
 		{"kill"},
 		{"cut", "director1"},
 		{"load"},
-		{"tools"},
-		{"tools", "--assets", "helm"},
-		{"tools", "nothing"},
 	} {
 		err := call(args...)
 		if _, isUsage := errors.AsType[usageError](err); !isUsage {

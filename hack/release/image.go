@@ -22,6 +22,7 @@ func (r *release) buildImage(ctx context.Context) (err error) {
 		}
 		image, err := assemble.OCIImage(programs, arch, map[string]string{
 			"org.opencontainers.image.version": r.version, "org.opencontainers.image.licenses": "Apache-2.0",
+			"org.opencontainers.image.source": r.sourceURL,
 		})
 		if err != nil {
 			return err

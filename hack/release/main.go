@@ -13,7 +13,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -30,16 +29,13 @@ const (
 	placeholderRegistry = "lvs-operator.local"
 )
 
-// validVersion is the subset of semantic versions that image tags, Helm, dpkg and rpm all accept.
-var validVersion = regexp.MustCompile(`^v(0|[1-9]\d*)\.(0|[1-9]\d*)\.(0|[1-9]\d*)(-[a-z][a-z0-9]*(\.(0|[1-9]\d*))?)?$`)
-
 var linuxArchitectures = []string{"amd64", "arm64"}
 
 // release is one run of the command.
 type release struct {
-	version, downloadURL string
-	image                name.Tag
-	tools                *toolchain.Toolchain
+	version, downloadURL, sourceURL string
+	image                           name.Tag
+	tools                           *toolchain.Toolchain
 	// work holds intermediate files.
 	work string
 
@@ -48,13 +44,15 @@ type release struct {
 }
 
 func main() {
-	version := flag.String("version", "", "version of the release, such as v0.4.0")
+	version := flag.String("version", "", "version of the release, as vX.Y.Z")
 	out := flag.String("o", "", "output `directory` (default out/release/VERSION)")
 	registry := flag.String("registry", "", "registry and path to push the image and the chart to, such as registry.example.com/team")
 	url := flag.String("download-url", "", "`URL` under which you will publish the files, for the krew manifest")
+	sourceURL := flag.String("source-url", "", "`URL` of the repository, for the image's label")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	r := &release{version: *version, downloadURL: cmp.Or(*url, "https://"+module+"/releases/download/"+*version), artifacts: files{}, sboms: files{}}
+	r.sourceURL = cmp.Or(*sourceURL, "https://"+module)
 	err := r.run(ctx, *registry, cmp.Or(*out, filepath.Join("out", "release", *version)))
 	stop()
 	if err != nil {
@@ -64,8 +62,8 @@ func main() {
 }
 
 func (r *release) run(ctx context.Context, registry, out string) (err error) {
-	if !validVersion.MatchString(r.version) {
-		return fmt.Errorf("the version %q is not of the form v0.4.0 or v0.4.0-rc.1; run make release VERSION=v0.4.0", r.version)
+	if err := checkVersion(r.version); err != nil {
+		return err
 	}
 	if r.image, err = name.NewTag(strings.TrimSuffix(cmp.Or(registry, placeholderRegistry), "/")+"/lvs-operator:"+r.version, name.StrictValidation); err != nil {
 		return fmt.Errorf("the registry %q: %w", registry, err)

@@ -14,13 +14,13 @@ import (
 
 // push publishes the image before the chart, so that no published chart names a missing image.
 func (r *release) push(ctx context.Context, chart string) error {
-	fmt.Println("pushing", r.image)
-	if err := remote.WriteIndex(r.image, r.index, remote.WithContext(ctx), remote.WithAuthFromKeychain(authn.DefaultKeychain)); err != nil {
-		return fmt.Errorf("pushing the image: %w", err)
-	}
 	helm, err := r.tools.Helm(ctx)
 	if err != nil {
 		return err
+	}
+	fmt.Println("pushing", r.image)
+	if err := remote.WriteIndex(r.image, r.index, remote.WithContext(ctx), remote.WithAuthFromKeychain(authn.DefaultKeychain)); err != nil {
+		return fmt.Errorf("pushing the image: %w", err)
 	}
 	target := "oci://" + path.Dir(r.image.Context().Name()) + "/charts"
 	fmt.Println("pushing", target+"/lvs-operator")

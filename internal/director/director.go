@@ -2,7 +2,7 @@
 // without the API server. It holds pool membership and status; the work is in its subpackages:
 //
 //   - state: the immutable View that the parts share
-//   - plans: the path of a VIP's plan into the kernel
+//   - pipeline: the path of a VIP's plan into the kernel
 //   - peers, peerhealth: the other directors, gossip and shared health results
 //   - roles: the elections, and the roles that result from them
 //   - advertise, routes: which VIPs to advertise by ARP and NDP, and by BGP
