@@ -4,14 +4,24 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 (($# == 3)) || { echo "usage: hack/publish.sh VERSION REGISTRY_HOST OWNER/REPOSITORY" >&2; exit 2; }
 version=$1 host=$2 repository=$3
-owner=${repository%/*} out=${OUT:-out}
-
 # The name of an image must be lowercase.
-make release VERSION="$version" OUT="$out" REGISTRY="$host/${owner,,}" \
+registry=$host/$(tr '[:upper:]' '[:lower:]' <<<"${repository%/*}")
+out=${OUT:-out}
+files=$out/release/$version
+
+make release VERSION="$version" OUT="$out" REGISTRY="$registry" SOURCE_URL="https://github.com/$repository" \
   DOWNLOAD_URL="https://github.com/$repository/releases/download/$version"
 
 prerelease=false
 [[ $version != *-* ]] || prerelease=true
-gh release create "$version" --repo "$repository" --verify-tag --prerelease=$prerelease \
-  --notes "The chart is oci://$host/${owner,,}/charts/lvs-operator, version ${version#v}. CHANGELOG.md lists the changes." \
-  "$out/release/$version"/*
+# The release exists after an earlier run, or if GitHub's web page has created the tag.
+if gh release view "$version" --repo "$repository" &>/dev/null; then
+  gh release upload "$version" --repo "$repository" --clobber "$files"/*
+else
+  gh release create "$version" --repo "$repository" --verify-tag --prerelease=$prerelease \
+    --notes "The chart is oci://$registry/charts/lvs-operator, version ${version#v}. CHANGELOG.md lists the changes." "$files"/*
+fi
+
+# The workflow attests this image.
+digest=$(tar -xOf "$files"/*_image.oci.tar index.json | grep -o 'sha256:[0-9a-f]*')
+printf 'image=%s\ndigest=%s\n' "$registry/lvs-operator" "$digest" | tee -a "${GITHUB_OUTPUT:-/dev/null}"

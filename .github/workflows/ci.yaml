@@ -3,6 +3,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 permissions:
   contents: read
 jobs:
@@ -16,7 +17,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test test-slow KERNEL=6.12, verify test-race, e2e]
+        # The second job has the checks for which the script has no time.
+        command: [.ci/run, make test-race test-compat test-gitops]
     env:
       RAPID_SEED: "1"
       # The checkout belongs to another user than the container's.
@@ -24,5 +26,13 @@ jobs:
       GIT_CONFIG_KEY_0: safe.directory
       GIT_CONFIG_VALUE_0: "*"
     steps:
-    - uses: actions/checkout@v5
-    - run: make ${{ matrix.target }}
+    - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
+      with:
+        fetch-depth: 0
+        persist-credentials: false
+    # micromamba installs prebuilt versions of Kubernetes and Helm.
+    - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+      with:
+        init-shell: none
+        generate-run-shell: false
+    - run: ${{ matrix.command }}

@@ -64,7 +64,7 @@ func TestSecondBuildIsIdentical(t *testing.T) {
 		`make release VERSION="$VERSION"; diff -r "$RELEASE" "out/release/$VERSION"`)
 }
 
-// fakeGitHub stands in for gh release create, and keeps the attached files.
+// fakeGitHub stands in for gh release, and keeps the attached files.
 const fakeGitHub = `#!/bin/sh
 for argument; do if [ -f "$argument" ]; then cp "$argument" "$ATTACHED"; fi; done`
 
