@@ -387,9 +387,10 @@ build: ## Build the programs into out/bin.
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o $(OUT)/bin/ ./cmd/...
 
 .PHONY: image
-image: ## Build the image for amd64 and arm64 as out/image, and for this host as out/image.tar. ARCH=amd64 builds only one.
+image: ## Build the image for amd64 and arm64 as out/image, and for this host as out/image.tar. ARCH=amd64 builds only one, and TAG=v1 replaces the tag dev.
 	rm -rf $(OUT)/image
-	@hack/progress.sh image $(GO) run ./hack/image -o $(OUT)/image.tar -layout $(OUT)/image $(if $(ARCH),-arch $(ARCH) -layout-arch $(ARCH))
+	@hack/progress.sh image $(GO) run ./hack/image -o $(OUT)/image.tar -layout $(OUT)/image $(if $(ARCH),-arch $(ARCH) -layout-arch $(ARCH)) \
+	  $(if $(TAG),-tag 'lvs-operator.local/lvs-operator:$(TAG)')
 
 .PHONY: release
 release: ## Build all artifacts of VERSION=vX.Y.Z into out/release. REGISTRY=HOST/PATH also pushes the image and the chart.

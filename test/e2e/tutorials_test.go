@@ -15,6 +15,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/cache"
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
+	"github.com/lvs-operator/lvs-operator/internal/platform/version"
 )
 
 var tutorials = flag.Bool("tutorials", false, "follow the manual's tutorials, each on a lab of its own")
@@ -40,7 +41,7 @@ func newTutorialLab(t *testing.T, count int) *suite {
 // nameImages gives the lab's images the names that the tutorials use.
 func (s *suite) nameImages(t *testing.T, node string) {
 	own := strings.NewReplacer("image.repository=", "", ",image.tag=", ":").Replace(s.deployment.ImageValues())
-	names := map[string]string{own: "lvs-operator.local/lvs-operator:dev", cluster.ResponderImage: "docker.io/library/nginx:stable"}
+	names := map[string]string{own: "lvs-operator.local/lvs-operator:v" + version.Source, cluster.ResponderImage: "docker.io/library/nginx:stable"}
 	for image, name := range names {
 		// A node that has just booted may not have the image yet.
 		await(t, 3*time.Minute, func() string {

@@ -80,9 +80,7 @@ func startSampleKeepalived(t *testing.T, host network.Host, config string) {
 	for _, vip := range sampleVIPs {
 		rigtest.AddVIP(t, host.Name, vip)
 	}
-	file := writeKeepalivedConf(t, config)
-	rigtest.Start(t, host.Name, rigtest.Debian("keepalived", "--dont-fork", "--no-syslog", "--log-console", "--use-file", file,
-		"--pid", file+".1", "--vrrp_pid", file+".2", "--checkers_pid", file+".3")...)
+	runKeepalived(t, host.Name, writeKeepalivedConf(t, config))
 	awaitOutput(t, time.Minute, network.Director1, "ip address", sampleFloating, true)
 }
 

@@ -19,6 +19,9 @@ const bgpGuide = network.BinDir + "/bgp.md"
 // SizingGuide is docs/guides/sizing.md in the guest.
 const SizingGuide = network.BinDir + "/sizing.md"
 
+// FloatingGuide is docs/guides/floating.md in the guest.
+const FloatingGuide = network.BinDir + "/floating.md"
+
 // GuideExample returns the first code block of a language in the manual's page on BGP.
 func GuideExample(t *testing.T, language string) string {
 	t.Helper()
