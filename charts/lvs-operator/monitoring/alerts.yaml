@@ -124,14 +124,14 @@ groups:
       summary: '{{ $labels.instance }} cannot reach real servers that another director reaches.'
       runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsdirectorcutoff
   - alert: LVSDirectorOverloaded
-    expr: max by (instance) (lvs_director_takeover_damped) == 1
+    expr: max by (instance, node) (lvs_director_takeover_damped) == 1
     for: 1m
     labels: {severity: warning}
     annotations:
       summary: '{{ $labels.instance }} lacks CPU time, or the API server is slow.'
       runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsdirectoroverloaded
   - alert: LVSVIPsFlapping
-    expr: sum by (instance) (increase(lvs_director_transitions_total[10m])) / count by (instance) (lvs_director_active) > 4
+    expr: sum by (instance, node) (increase(lvs_director_transitions_total[10m])) / count by (instance, node) (lvs_director_active) > 4
     for: 1m
     labels: {severity: warning}
     annotations:
