@@ -2,67 +2,69 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/hack/bench/datapath/plan"
 	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
 type httpSamples []plan.HTTPSample
 
+func hasOneNode(path plan.Path) bool { return path.Server == plan.PodOf(path.Via) }
+
 // peerOf returns the name of the path to which a path's HTTP traffic is compared.
 func peerOf(path plan.Path) string {
 	switch {
-	case path.Server == plan.PodOf(path.Via):
+	case hasOneNode(path):
 		return "proxy-local"
-	case path.VIP == plan.PodVIP || path.VIP == plan.ClusterVIP:
+	case strings.HasPrefix(path.Server, plan.PodOf(network.Host{})):
 		return "proxy"
 	default:
 		return plan.Bare
 	}
 }
 
-// cost returns the median for the announcing node, or what all nodes need beyond the direct path. It is 0 without samples.
-func (s httpSamples) cost(path string, c plan.HTTPCase, announcer bool) int64 {
-	var own, all, direct []int64
+// account selects the hosts whose instructions a table shows.
+type account func(plan.HTTPSample) int64
+
+func allNodes(sample plan.HTTPSample) int64 { return sample.All }
+
+func announcingNode(sample plan.HTTPSample) int64 { return sample.Announcer }
+
+// cost returns the median, or 0 without samples.
+func (s httpSamples) cost(path string, c plan.HTTPCase, hosts account) int64 {
+	var costs []int64
 	for _, sample := range s {
-		switch {
-		case sample.Case != c:
-		case sample.Path == path:
-			own = append(own, sample.Announcer)
-			all = append(all, sample.All)
-		case sample.Path == plan.Direct().Name:
-			direct = append(direct, sample.All)
+		if sample.Path == path && sample.Case == c {
+			costs = append(costs, hosts(sample))
 		}
 	}
-	switch {
-	case len(own) == 0:
+	if len(costs) == 0 {
 		return 0
-	case announcer:
-		return harness.Median(own)
-	default:
-		return harness.Median(all) - harness.Median(direct)
 	}
+	return harness.Median(costs)
 }
 
-func (s httpSamples) table(paths []plan.Path, announcer bool) string {
-	rows := []string{"| All nodes |", "|---|"}
-	if announcer {
-		rows[0] = "| The announcing node |"
-	}
+func (s httpSamples) tables(paths []plan.Path) string {
+	withDirect := append([]plan.Path{plan.Direct()}, paths...)
+	forwarded := slices.DeleteFunc(slices.Clone(paths), hasOneNode)
+	return s.table("All nodes, with nginx", withDirect, allNodes) + "\n" + s.table("The announcing node alone", forwarded, announcingNode)
+}
+
+func (s httpSamples) table(title string, paths []plan.Path, hosts account) string {
+	rows := []string{"| " + title + " |", "|---|"}
 	for _, c := range plan.HTTPCases() {
 		rows[0] += " " + c.String() + " |"
 		rows[1] += "---|"
 	}
 	for _, path := range paths {
-		if announcer && path.Server == plan.PodOf(path.Via) {
-			continue // The path has only one node.
-		}
 		cells := []string{path.Title}
 		for _, c := range plan.HTTPCases() {
-			cost := s.cost(path.Name, c, announcer)
+			cost := s.cost(path.Name, c, hosts)
 			cell := fmt.Sprintf("%.1f", float64(cost)/1000)
-			if peer := s.cost(peerOf(path), c, announcer); peer > 0 && peerOf(path) != path.Name {
+			if peer := s.cost(peerOf(path), c, hosts); peer > 0 && peerOf(path) != path.Name {
 				cell += fmt.Sprintf(" (%.2f×)", float64(cost)/float64(peer))
 			}
 			cells = append(cells, cell)

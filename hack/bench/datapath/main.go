@@ -16,7 +16,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
 	"github.com/lvs-operator/lvs-operator/hack/bench/programs"
 	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
-	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
 const usage = `datapath compares the cost of forwarding with that of other load balancers. It counts the instructions of an
@@ -102,7 +101,7 @@ func (o options) rigConfig(ctx context.Context, out io.Writer) (harness.Config, 
 	config := harness.Config{
 		Source: o.source, Commands: []string{"realserver"}, Tools: []string{"./hack/bench/datapath/runner"},
 		Debian: []programs.Debian{programs.Keepalived, programs.HAProxy}, MemoryMiB: 3072, CountInstructions: true,
-		Directors: []network.Host{plan.Director, plan.DirectorWithAgent},
+		Directors: plan.Directors(),
 		VIPs:      []v1alpha1.AddressRange{plan.VIPs4, plan.VIPs6}, RealServers: []v1alpha1.AddressRange{"192.168.11.0/24", "fd00:11::/64"},
 	}
 	if o.http {
@@ -178,7 +177,7 @@ func measure(ctx context.Context, rig *harness.Rig, o options, out io.Writer) (s
 			}
 		}
 		if o.http {
-			return strings.Join(append(parts, r.http.table(o.selected(), true), r.http.table(o.selected(), false)), "\n"), nil
+			return strings.Join(append(parts, r.http.tables(o.selected())), "\n"), nil
 		}
 		parts = append(parts, r.samples.table(vips, o.selected()))
 		if o.worst && vips == 1 {

@@ -41,7 +41,8 @@ func createObjects(ctx context.Context, api objects.Client) error {
 		api.AddNode(ctx, plan.Worker, nil), api.AddNode(ctx, plan.Proxy, nil),
 		api.AddPod(ctx, podOn(plan.Worker, 0)), api.AddPod(ctx, podOn(plan.Worker, 1)),
 		api.AddPod(ctx, podOn(plan.DirectorWithAgent, 0)), api.AddPod(ctx, podOn(plan.DirectorWithAgent, 1)),
-		createVirtualServers(ctx, api, plan.HostVIP, plan.PodVIP, plan.OwnPodVIP, plan.NATVIP), createNATPool(ctx, api),
+		api.AddPod(ctx, podOn(plan.Standby, 0)), api.AddPod(ctx, podOn(plan.Standby, 1)),
+		createVirtualServers(ctx, api, plan.HostVIP, plan.PodVIP, plan.OwnPodVIP, plan.StandbyPodVIP, plan.NATVIP), createNATPool(ctx, api),
 		createService(ctx, api, clusterService, corev1.ServiceExternalTrafficPolicyCluster, plan.ProxyWorker),
 		createService(ctx, api, "local", corev1.ServiceExternalTrafficPolicyLocal, plan.Proxy), setIngress(ctx, api, "local", plan.LocalVIP))
 }
@@ -80,7 +81,8 @@ func virtualServer(number int, f plan.Family) *v1alpha1.VirtualServer {
 	if number <= plan.NATVIP {
 		vs.Spec.Ports = append(vs.Spec.Ports, v1alpha1.Port{Name: "udp", Port: plan.Port, Protocol: v1alpha1.ProtocolUDP})
 	}
-	if node, selects := map[int]network.Host{plan.PodVIP: plan.Worker, plan.OwnPodVIP: plan.DirectorWithAgent}[number%20]; selects {
+	nodes := map[int]network.Host{plan.PodVIP: plan.Worker, plan.OwnPodVIP: plan.DirectorWithAgent, plan.StandbyPodVIP: plan.Standby}
+	if node, selects := nodes[number%(10*len(nodes))]; selects {
 		vs.Spec.RealServers, vs.Spec.ForwardingMethod = nil, v1alpha1.ForwardingMethodNode
 		vs.Spec.PodSelector = &metav1.LabelSelector{MatchLabels: podLabels(node)}
 	}

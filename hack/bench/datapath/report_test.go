@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/lvs-operator/lvs-operator/hack/bench/datapath/plan"
@@ -22,6 +23,20 @@ func TestCellSubtractsTheDirectPathBeforeItDivides(t *testing.T) {
 	} {
 		if got := s.cell("dr", workload); got != want {
 			t.Errorf("cell(%s) = %q, want %q", workload, got, want)
+		}
+	}
+}
+
+func TestHTTPTablesIncludeNginxAndCompareAStandbyWithKubeProxy(t *testing.T) {
+	c := plan.HTTPCases()[0]
+	got := httpSamples{
+		{Path: "direct", Case: c, All: 50_000},
+		{Path: "proxy", Case: c, All: 80_000, Announcer: 20_000},
+		{Path: "node-standby", Case: c, All: 100_000, Announcer: 10_000},
+	}.tables(plan.Paths())
+	for _, want := range []string{"no load balancer | 50.0 |", "standby** | 100.0 (1.25×) |", "standby** | 10.0 (0.50×) |"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("the tables lack %q:\n%s", want, got)
 		}
 	}
 }

@@ -33,11 +33,16 @@ var (
 	// Director has an agent only for the flow cache. An agent installs rules only on a node with pods.
 	Director          = network.Director(1)
 	DirectorWithAgent = network.Director(2)
-	Worker            = network.Worker(1)
+	// Standby has pods too, and receives their packets from DirectorWithAgent.
+	Standby = network.Director(4)
+	Worker  = network.Worker(1)
 	// Proxy runs kube-proxy. The other nodes get a copy of its rules.
 	Proxy       = network.Worker(2)
 	ProxyWorker = network.Worker(3)
 )
+
+// Directors returns the nodes of the default pool.
+func Directors() []network.Host { return []network.Host{Director, DirectorWithAgent, Standby} }
 
 // The ports and addresses of the benchmark.
 const (
@@ -59,6 +64,7 @@ const (
 	HostVIP = iota + 1
 	PodVIP
 	OwnPodVIP
+	StandbyPodVIP
 	NATVIP
 	ClusterVIP
 	LocalVIP

@@ -16,21 +16,21 @@ const RequestBytes = 800
 
 // HTTPCases returns the cases in the order of the table.
 func HTTPCases() []HTTPCase {
-	return []HTTPCase{{1, true}, {30, true}, {1000, true}, {1, false}, {30, false}, {1000, false}}
+	return []HTTPCase{{1, true}, {30, true}, {1, false}, {30, false}}
 }
 
 // String returns the heading of a column.
 func (c HTTPCase) String() string {
-	size := strings.Replace(fmt.Sprint(c.ReplyKB, " KB"), "000 KB", " MB", 1)
+	size := fmt.Sprint(c.ReplyKB, " KB")
 	if c.KeepAlive {
 		return size + ", keep-alive"
 	}
-	return size + ", close"
+	return size + ", new connection"
 }
 
 // HTTPPaths returns the names of the paths that get HTTP traffic by default.
 func HTTPPaths() []string {
-	return strings.Fields("ipvs dr dr-cache keepalived haproxy node node-cache proxy node-local node-local-cache proxy-local")
+	return strings.Fields("ipvs dr dr-cache keepalived haproxy node-standby node-standby-cache node node-cache proxy node-local node-local-cache proxy-local")
 }
 
 // HTTPSample has the instructions per request.

@@ -41,8 +41,10 @@ func BaselineOf(name string) string {
 	return Bare
 }
 
-// Direct is the path without a load balancer. Its cost is subtracted from that of the others.
-func Direct() Path { return Path{Name: "direct", Via: Server, VIP: HostVIP, Server: Server.Name} }
+// Direct is the path without a load balancer.
+func Direct() Path {
+	return Path{Name: "direct", Title: "no load balancer", Via: Server, VIP: HostVIP, Server: Server.Name}
+}
 
 // Paths returns the paths in the order of the table.
 func Paths() (paths []Path) {
@@ -76,7 +78,8 @@ func defaultPaths() []Path {
 		inCluster("cluster-dr", "**ours, DR**", Director, HostVIP, Server.Name),
 		inCluster("cluster-dr-agent", "**ours, DR, director has pods of its own**", DirectorWithAgent, HostVIP, Server.Name),
 		inCluster("cluster-keepalived", "keepalived", Keepalived, HostVIP, Server.Name),
-		inCluster("node", "**ours, Node, pod on another node**", Director, PodVIP, PodOf(Worker)),
+		inCluster("node-standby", "**ours, Node, pod on a standby**", DirectorWithAgent, StandbyPodVIP, PodOf(Standby)),
+		inCluster("node", "**ours, Node, pod on a worker**", Director, PodVIP, PodOf(Worker)),
 		inCluster("proxy", "kube-proxy, pod on another node", Proxy, ClusterVIP, PodOf(ProxyWorker)),
 		inCluster("node-local", "**ours, Node, pod on the same node**", DirectorWithAgent, OwnPodVIP, PodOf(DirectorWithAgent)),
 		inCluster("proxy-local", "kube-proxy, pod on the same node", Proxy, LocalVIP, PodOf(Proxy)),

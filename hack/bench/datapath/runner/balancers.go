@@ -39,7 +39,7 @@ func up(ctx context.Context, vips int, paths []plan.Path) error {
 		hosts []network.Host
 		start func(ctx context.Context, vips int) error
 	}{
-		{[]network.Host{plan.Director, plan.DirectorWithAgent, plan.Worker}, startOperator},
+		{append(plan.Directors(), plan.Worker), startOperator},
 		{[]network.Host{plan.Keepalived}, startKeepalived},
 		{[]network.Host{plan.IPVS, plan.SyncingIPVS}, startIPVS},
 		{[]network.Host{plan.NATDirector, plan.NATIPVS}, startNAT},
@@ -126,7 +126,10 @@ func start(host network.Host, command ...string) error {
 
 // startAgents starts the agents of the nodes with pods, and with the flow cache those of all directors too.
 func startAgents(hosts []network.Host, cached bool) (err error) {
-	needed := map[string]bool{plan.Worker.Name: true, plan.DirectorWithAgent.Name: true, plan.Director.Name: cached, plan.NATDirector.Name: cached}
+	needed := map[string]bool{
+		plan.Worker.Name: true, plan.DirectorWithAgent.Name: true, plan.Standby.Name: true,
+		plan.Director.Name: cached, plan.NATDirector.Name: cached,
+	}
 	var flags []string
 	if cached {
 		flags = []string{"--flow-cache"}
@@ -140,13 +143,13 @@ func startAgents(hosts []network.Host, cached bool) (err error) {
 }
 
 func startOperator(ctx context.Context, vips int) error {
-	directors := []network.Host{plan.Director, plan.DirectorWithAgent}
+	directors := plan.Directors()
 	var err error
 	for _, host := range directors {
 		err = errors.Join(err, start(host, programs.DirectorCommand(host.Name)...))
 	}
-	// Each family has the idle VIPs, and three VIPs with two protocols.
-	services := 2 * (len(plan.IdleVIPs(vips)) + 6)
+	// Each family has the idle VIPs, and four VIPs with two protocols.
+	services := 2 * (len(plan.IdleVIPs(vips)) + 8)
 	for _, host := range directors {
 		if err == nil {
 			err = errors.Join(awaitServices(ctx, host, services), awaitSyncDaemons(ctx, host))

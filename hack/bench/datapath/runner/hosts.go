@@ -21,7 +21,7 @@ const trackingRules = `table inet node {
 }`
 
 // nodes have trackingRules at first, and later the rules of kube-proxy.
-var nodes = []network.Host{plan.Keepalived, plan.Director, plan.DirectorWithAgent, plan.NATDirector, plan.Worker, plan.ProxyWorker}
+var nodes = []network.Host{plan.Keepalived, plan.Director, plan.DirectorWithAgent, plan.Standby, plan.NATDirector, plan.Worker, plan.ProxyWorker}
 
 // addHosts replaces all hosts.
 func addHosts(ctx context.Context) error {
@@ -45,7 +45,8 @@ func addHosts(ctx context.Context) error {
 		}
 	}
 	return errors.Join(
-		loadRules(ctx, trackingRules), addPod(ctx, plan.Worker), addPod(ctx, plan.DirectorWithAgent), addPod(ctx, plan.Proxy), addPod(ctx, plan.ProxyWorker),
+		loadRules(ctx, trackingRules), addPod(ctx, plan.Worker), addPod(ctx, plan.DirectorWithAgent), addPod(ctx, plan.Standby),
+		addPod(ctx, plan.Proxy), addPod(ctx, plan.ProxyWorker),
 		network.Batch(ctx, "ip", toPod, "-n", plan.Proxy.Name), network.Batch(ctx, "ip", second, "-n", plan.Server.Name),
 		addLocalRoutes(ctx, plan.Server, hostVIPs(1)))
 }

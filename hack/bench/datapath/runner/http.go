@@ -104,10 +104,6 @@ var completed = regexp.MustCompile(`([1-9]\d*) requests in`)
 
 // load runs wrk, and returns the number of requests.
 func load(ctx context.Context, path plan.Path, c plan.HTTPCase) (int64, error) {
-	connections := "8"
-	if c.ReplyKB > 30 {
-		connections = "4"
-	}
 	header := "Connection: close"
 	if c.KeepAlive {
 		header = "Connection: keep-alive"
@@ -115,7 +111,7 @@ func load(ctx context.Context, path plan.Path, c plan.HTTPCase) (int64, error) {
 	vip := plan.VIP(path.VIP, plan.IPv4)
 	rest := fmt.Sprintf("GET /%d HTTP/1.1\r\nHost: %s:80\r\n%s\r\nCookie: \r\n\r\n", c.ReplyKB, vip, header)
 	cookie := "Cookie: " + strings.Repeat("x", plan.RequestBytes-len(rest))
-	wrk := programs.Wrk.Command("-t1", "-c", connections, "-H", header, "-H", cookie, fmt.Sprintf("http://%s:80/%d", vip, c.ReplyKB))
+	wrk := programs.Wrk.Command("-t1", "-c8", "-H", header, "-H", cookie, fmt.Sprintf("http://%s:80/%d", vip, c.ReplyKB))
 	out, err := runBriefly(ctx, wrk)
 	match := completed.FindStringSubmatch(out)
 	if err != nil || match == nil || strings.Contains(out, "errors") || strings.Contains(out, "Non-2xx") {

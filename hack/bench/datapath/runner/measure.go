@@ -103,7 +103,8 @@ func measureSync(ctx context.Context, connections int, path plan.Path) (plan.Syn
 	}
 	after, err := syncTotals(ctx)
 	n := int64(connections)
-	return plan.SyncCost{Sender: (after.Sender - before.Sender) / n, Receiver: (after.Receiver - before.Receiver) / n}, err
+	standbys := int64(len(plan.Directors()) - 1)
+	return plan.SyncCost{Sender: (after.Sender - before.Sender) / n, Receiver: (after.Receiver - before.Receiver) / n / standbys}, err
 }
 
 // syncTotals returns the instructions that all sync daemons have run, once they are idle.

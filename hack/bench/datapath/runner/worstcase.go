@@ -28,7 +28,7 @@ const (
 // measureWorstCases takes one IPv4 sample of each path and each of plan.WorstCases.
 func measureWorstCases(ctx context.Context, paths []plan.Path) (samples []plan.Sample, err error) {
 	err = unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 2 * plan.ConcurrentFlows, Max: 2 * plan.ConcurrentFlows})
-	for _, host := range []network.Host{plan.Director, plan.DirectorWithAgent, plan.NATDirector} {
+	for _, host := range append(plan.Directors(), plan.NATDirector) {
 		_, timeoutErr := network.Run(ctx, host.Name, "", "ipvsadm", "--set", "0", "0", strconv.Itoa(udpTimeout))
 		err = errors.Join(err, timeoutErr)
 	}
