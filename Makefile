@@ -314,8 +314,8 @@ bench-rules: ## Measure what the rules cost a node's other traffic, beside those
 	@$(NATIVE) -run TestBenchRules $(NATIVE_BENCH) -baseline $(abspath out/baseline)
 
 .PHONY: bench-bulk
-bench-bulk: ## Apply and delete 500 VirtualServers at once on a cluster, beside ipvsadm.
-	@$(GO) run ./hack/bench/bulk --docs docs/reference/benchmarks.md
+bench-bulk: ## Print the part of bench-scale that programs 500 VirtualServers, beside ipvsadm.
+	@$(GO) run ./hack/bench/scale --quick --n 500 --figure from-nothing,statuses
 
 .PHONY: bench-services
 bench-services: ## Compare the time until a new Service responds with MetalLB's.

@@ -13,12 +13,13 @@ import (
 )
 
 // measureChecks compares the CPU time of health checks in a director and in keepalived. It also
-// writes the table into a page, unless page is empty.
+// writes the table into a page, unless page is empty. The table has only ratios: make bench-rest measures
+// the time itself, but without IPVS, which keepalived's checker needs.
 func measureChecks(ctx context.Context, rig *harness.Rig, page string, out io.Writer) error {
 	var table strings.Builder
 	out = io.MultiWriter(&table, out)
 	origin, _ := harness.Summarize(rig.Origin())
-	fmt.Fprint(out, origin, "\n\n| check | system | checks per minute | CPU time per check |\n|---|---|---|---|\n")
+	fmt.Fprint(out, origin, "\n\n| Check | Checks per minute, keepalived | Checks per minute, ours | Our CPU time per check, against keepalived |\n|---|---|---|---|\n")
 	base, err := checkUsage(ctx, rig, "from-nothing", healthCheck(v1alpha1.HealthCheckTCP, time.Hour))
 	if err != nil {
 		return err
@@ -28,14 +29,13 @@ func measureChecks(ctx context.Context, rig *harness.Rig, page string, out io.Wr
 		if err != nil {
 			return err
 		}
-		baselineMs := 1000 * baseline.CPUSeconds / baseline.Checks
-		fmt.Fprintf(out, "| %s | keepalived | %.0f | %.2f ms |\n", kind, baseline.Checks, baselineMs)
+		baselineCost := baseline.CPUSeconds / baseline.Checks
 		director, err := checkUsage(ctx, rig, "from-nothing", healthCheck(kind, plan.FastCheckSeconds*time.Second))
 		if err != nil {
 			return err
 		}
-		directorMs := 1000 * (director.CPUSeconds - base.CPUSeconds) / director.Checks
-		fmt.Fprintf(out, "| %s | ours | %.0f | %.2f ms (%.1f×) |\n", kind, director.Checks, directorMs, directorMs/baselineMs)
+		directorCost := (director.CPUSeconds - base.CPUSeconds) / director.Checks
+		fmt.Fprintf(out, "| %s | %.0f | %.0f | %.1f× |\n", kind, baseline.Checks, director.Checks, directorCost/baselineCost)
 	}
 	if page == "" {
 		return nil

@@ -1,6 +1,6 @@
 // Command scale measures directors with many virtual servers: startup, a single change, a restart,
-// status updates, a takeover and resource usage. Each figure has a baseline from the same run:
-// ipvsadm, keepalived, or a loop that sends the same frames or requests. Start reading at measure.go.
+// status updates, memory and API requests. Each figure has a baseline from the same run:
+// ipvsadm, keepalived, or a loop that sends the same requests. Start reading at measure.go.
 package main
 
 import (

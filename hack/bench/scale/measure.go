@@ -13,6 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
 	"github.com/lvs-operator/lvs-operator/hack/bench/programs"
 	"github.com/lvs-operator/lvs-operator/hack/bench/scale/plan"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
 // maxRepeated is the largest number of virtual servers that is measured in more than one round.
@@ -80,7 +81,7 @@ func complete(o options, results *results, count, number int) bool {
 
 func baselinesOf(f figure, count int) []system {
 	baselines := map[figure][]system{
-		fromNothing: {ipvsadm, keepalived}, memory: {keepalived}, statuses: {bare}, takeover: {bare, keepalived},
+		fromNothing: {ipvsadm, keepalived}, memory: {keepalived}, statuses: {bare},
 	}[f]
 	return slices.DeleteFunc(baselines, func(s system) bool { return s == keepalived && count > maxKeepalived })
 }
@@ -102,7 +103,7 @@ func lastRecorded(f figure) figure {
 func withRig(ctx context.Context, o options, out io.Writer, measure func(*harness.Rig) error) error {
 	config := harness.Config{
 		Source: o.source, Tools: []string{"./hack/bench/scale/runner"}, Debian: []programs.Debian{programs.Keepalived}, MemoryMiB: o.memoryMiB,
-		Directors: plan.Directors(), VIPs: []v1alpha1.AddressRange{plan.VIPRange}, RealServers: []v1alpha1.AddressRange{plan.ServerRange},
+		Directors: []network.Host{plan.Director()}, VIPs: []v1alpha1.AddressRange{plan.VIPRange}, RealServers: []v1alpha1.AddressRange{plan.ServerRange},
 	}
 	if o.profile != "" {
 		dir, err := os.MkdirTemp("", "lvs-scale-")

@@ -27,17 +27,12 @@ func virtualServer(number int, checks []v1alpha1.HealthCheck) *v1alpha1.VirtualS
 	return vs
 }
 
-// resetHosts replaces all hosts, which stops the directors, and deletes their Leases and Directors.
-func resetHosts(ctx context.Context, rig *harness.Rig) error {
+// prepare replaces all hosts and virtual servers.
+func prepare(ctx context.Context, rig *harness.Rig, count int, checks []v1alpha1.HealthCheck) error {
 	if err := rig.Step(ctx, nil, "up"); err != nil {
 		return err
 	}
-	return rig.API.DeleteDirectorState(ctx)
-}
-
-// prepare replaces all hosts and virtual servers.
-func prepare(ctx context.Context, rig *harness.Rig, count int, checks []v1alpha1.HealthCheck) error {
-	if err := resetHosts(ctx, rig); err != nil {
+	if err := rig.API.DeleteDirectorState(ctx); err != nil {
 		return err
 	}
 	old := &metav1.PartialObjectMetadataList{}

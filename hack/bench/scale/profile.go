@@ -14,6 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
 //go:embed profiler.go.txt
@@ -41,11 +42,11 @@ func buildProfiledDirector(ctx context.Context, source, dir string) (string, err
 }
 
 // profile saves a director's heap profile and its CPU profile since the previous call, if --profile is set.
-func (m *measurement) profile(ctx context.Context, host string, figure figure) error {
+func (m *measurement) profile(ctx context.Context, figure figure) error {
 	if m.options.profile == "" {
 		return nil
 	}
-	if _, err := m.rig.Output(ctx, "ip", "netns", "exec", host, "curl", "-sSf", "-m", "300", "http://127.0.0.1:7999/profiles"); err != nil {
+	if _, err := m.rig.Output(ctx, "ip", "netns", "exec", network.Director1, "curl", "-sSf", "-m", "300", "http://127.0.0.1:7999/profiles"); err != nil {
 		return err
 	}
 	for _, name := range []string{"cpu.pprof", "heap.pprof"} {

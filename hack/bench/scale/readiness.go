@@ -12,7 +12,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/hack/bench/programs"
 	"github.com/lvs-operator/lvs-operator/hack/bench/scale/plan"
 )
 
@@ -130,38 +129,4 @@ func watchUntilQuiet(ctx context.Context, api client.WithWatch) error {
 			quiet.Reset(quietPeriod)
 		}
 	}
-}
-
-// awaitPair waits until both directors are candidates with synchronized connections, and neither lets
-// its kernel answer for the VIPs, as a lone director does. It returns their hosts.
-func awaitPair(ctx context.Context, api client.WithWatch) (active, standby string, err error) {
-	err = programs.Poll(ctx, 500*time.Millisecond, statusTimeout, func(ctx context.Context) (err error) {
-		var directors v1alpha1.DirectorList
-		if err = api.List(ctx, &directors); err == nil {
-			active, standby, err = rolesOf(directors.Items)
-		}
-		return err
-	})
-	return active, standby, err
-}
-
-// rolesOf returns the hosts of a pair of directors, or an error if they are not ready.
-func rolesOf(directors []v1alpha1.Director) (active, standby string, err error) {
-	for _, director := range directors {
-		conditions := director.Status.Conditions
-		switch {
-		case meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionKernelAnswers):
-			return "", "", fmt.Errorf("the kernel of %s answers for the VIPs", director.Name)
-		case !meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionCandidate),
-			!meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionConnectionsSynced):
-		case len(director.Status.Groups) > 0:
-			active = director.Spec.NodeName
-		default:
-			standby = director.Spec.NodeName
-		}
-	}
-	if active == "" || standby == "" {
-		return "", "", fmt.Errorf("no pair of candidates: active %q, standby %q", active, standby)
-	}
-	return active, standby, nil
 }

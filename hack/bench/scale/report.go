@@ -13,14 +13,10 @@ import (
 type line struct {
 	name   string
 	figure figure
-	// minus is an optional figure to subtract.
-	minus figure
 	// The value is divided by that of baselineSystem at the same count, or by that of lvs-operator with
 	// baselineCount virtual servers.
 	baselineSystem system
 	baselineCount  int
-	// minCount is the smallest count that has a cell.
-	minCount int
 }
 
 func lines() []line {
@@ -32,10 +28,7 @@ func lines() []line {
 		{name: "statuses", figure: statuses, baselineSystem: bare},
 		{name: "memory", figure: memory},
 		{name: "memory, peak", figure: memoryPeak},
-		{name: "CPU", figure: idleCPU, baselineCount: 500, minCount: 11}, // make bench-rest measures a nearly empty director.
 		{name: "requests", figure: idleRequests, baselineCount: 500},
-		{name: "takeover, first", figure: takeoverFirst, baselineCount: 10},
-		{name: "takeover, all", figure: takeover, minus: takeoverFirst, baselineSystem: bare},
 	}
 }
 
@@ -46,8 +39,6 @@ func units(f figure) string {
 		return ""
 	case memory, memoryPeak:
 		return " MB"
-	case idleCPU:
-		return " %"
 	case idleRequests:
 		return "/min"
 	default:
@@ -81,8 +72,6 @@ func report(rows []row) string {
 	for _, l := range []line{
 		{name: "keepalived: from nothing", figure: fromNothing},
 		{name: "keepalived: memory", figure: memory},
-		{name: "keepalived: takeover, first", figure: takeoverFirst},
-		{name: "keepalived: takeover, all", figure: takeover, minus: takeoverFirst},
 	} {
 		fmt.Fprintf(&b, "| %s |", l.name)
 		for _, count := range counts {
@@ -95,16 +84,12 @@ func report(rows []row) string {
 
 // cell formats a value and its ratio to the baseline.
 func (l line) cell(rows []row, count int) string {
-	if count < l.minCount {
-		return ""
-	}
 	value := l.value(rows, ours, count)
 	text := format(value, units(l.figure))
 	var baseline float64
 	switch {
 	case l.baselineSystem != "":
-		// The baseline of bare frames already starts at the first frame, so nothing is subtracted.
-		baseline = line{figure: l.figure}.value(rows, l.baselineSystem, count)
+		baseline = l.value(rows, l.baselineSystem, count)
 	case l.baselineCount > 0 && l.baselineCount < count:
 		baseline = l.value(rows, ours, l.baselineCount)
 	default:
@@ -128,19 +113,14 @@ func format(value float64, unit string) string {
 
 // value returns the median of all rounds, or NaN if there are none.
 func (l line) value(rows []row, system system, count int) float64 {
-	medianOfRounds := func(f figure) float64 {
-		var values []float64
-		for _, r := range rows {
-			if r.Figure == f && r.System == system && r.VirtualServers == count {
-				values = append(values, r.Value)
-			}
+	var values []float64
+	for _, r := range rows {
+		sameSeries := r.Figure == l.figure && r.System == system
+		if sameSeries && r.VirtualServers == count {
+			values = append(values, r.Value)
 		}
-		return median(values)
 	}
-	if l.minus == "" {
-		return medianOfRounds(l.figure)
-	}
-	return medianOfRounds(l.figure) - medianOfRounds(l.minus)
+	return median(values)
 }
 
 // median returns NaN if there are no values.

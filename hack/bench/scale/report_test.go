@@ -16,7 +16,6 @@ func TestReportShowsRatiosToBaselines(t *testing.T) {
 		value(10, 1, fromNothing, ipvsadm, 2), value(10, 1, fromNothing, ours, 3),
 		value(10, 2, fromNothing, ours, 5), value(10, 3, fromNothing, ours, 100),
 		value(10, 1, oneChange, ours, 0.1), value(500, 1, oneChange, ours, 0.25),
-		value(500, 1, takeover, bare, 2), value(500, 1, takeoverFirst, ours, 0.5), value(500, 1, takeover, ours, 3.5),
 		value(500, 1, restart, ours, 0), value(500, 1, memory, keepalived, 1234.5),
 	})
 	for _, want := range []string{
@@ -25,7 +24,6 @@ func TestReportShowsRatiosToBaselines(t *testing.T) {
 		"| from nothing | 5 s (2.5×) |  |\n",
 		"| one change | 0.1 s | 0.25 s (2.5×) |\n",
 		"| restart, requests lost |  | 0 |\n",
-		"| takeover, all |  | 3 s (1.5×) |\n",
 		"| keepalived: memory |  | 1234 MB |\n",
 	} {
 		if !strings.Contains(table, want) {

@@ -16,25 +16,22 @@ const (
 	memory        figure = "memory"
 	memoryPeak    figure = "memory-peak"
 	idle          figure = "rest"
-	idleCPU       figure = "rest-cpu"
 	idleRequests  figure = "rest-requests"
 	oneChange     figure = "one-change"
 	restart       figure = "restart"
 	restartWrites figure = "restart-writes"
 	statuses      figure = "statuses"
-	takeover      figure = "takeover"
-	takeoverFirst figure = "takeover-first"
 )
 
 // figures returns the values of --figure.
 func figures() []figure {
-	return []figure{fromNothing, idle, memory, oneChange, restart, statuses, takeover}
+	return []figure{fromNothing, idle, memory, oneChange, restart, statuses}
 }
 
 // system is lvs-operator or a baseline.
 type system string
 
-// The systems. bare is a loop that sends the same frames or requests as a director.
+// The systems. bare is a loop that sends the same requests as a director.
 const (
 	ours       system = "ours"
 	ipvsadm    system = "ipvsadm"

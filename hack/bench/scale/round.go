@@ -13,7 +13,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
 	"github.com/lvs-operator/lvs-operator/hack/bench/scale/plan"
-	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
 const (
@@ -35,7 +34,7 @@ type measurement struct {
 	began   time.Time
 }
 
-// measure starts with new hosts and objects. The baselines run before and after the directors, so
+// measure starts with new hosts and objects. The baselines run before and after the director, so
 // that they do not compete for the CPUs.
 func (m *measurement) measure(ctx context.Context) error {
 	m.began = time.Now()
@@ -43,39 +42,25 @@ func (m *measurement) measure(ctx context.Context) error {
 		return err
 	}
 	m.logf("created the virtual servers of round %d", m.number)
-	if m.options.hasFigure(takeover) && m.options.hasSystem(bare) {
-		sent, err := runStep[plan.Announcements](ctx, m.rig, "frames", m.count)
-		if err := m.record(err, takeover, bare, sent.Last-sent.First, "s"); err != nil {
-			return err
-		}
-	}
 	if m.options.hasFigure(fromNothing) && m.options.hasSystem(ipvsadm) {
 		if err := m.timeStep(ctx, "ipvsadm", fromNothing, ipvsadm); err != nil {
 			return err
 		}
 	}
-	var errs error
-	// Up to maxRepeated the takeover uses this director too. Above that it starts its own.
-	if m.count <= maxRepeated || m.options.hasFigure(fromNothing, memory, idle, oneChange, restart, statuses) {
-		errs = errors.Join(m.singleDirector(ctx), m.saveLogs(ctx, "alone"))
-	}
-	if m.options.hasFigure(takeover) {
-		errs = errors.Join(errs, m.try(ctx, takeover, m.takeover), m.saveLogs(ctx, "pair"))
-	}
-	return errors.Join(errs, m.laterBaselines(ctx))
+	return errors.Join(m.director(ctx), m.saveLogs(ctx), m.laterBaselines(ctx))
 }
 
-// singleDirector starts the first director and measures all figures that need only one.
-func (m *measurement) singleDirector(ctx context.Context) error {
+// director starts the director and measures its figures.
+func (m *measurement) director(ctx context.Context) error {
 	seconds, err := runStep[float64](ctx, m.rig, "from-nothing", m.count)
 	programmed := time.Now()
 	if err := m.record(err, fromNothing, ours, seconds, "s"); err != nil {
 		return err
 	}
-	if err := m.profile(ctx, network.Director1, fromNothing); err != nil {
+	if err := m.profile(ctx, fromNothing); err != nil {
 		return err
 	}
-	if !m.options.hasFigure(memory, idle, oneChange, restart, statuses, takeover) {
+	if !m.options.hasFigure(memory, idle, oneChange, restart, statuses) {
 		return nil
 	}
 	switch {
@@ -86,7 +71,7 @@ func (m *measurement) singleDirector(ctx context.Context) error {
 	default:
 		err = m.statuses(ctx)
 	}
-	if err := errors.Join(err, awaitQuiet(ctx, m.rig.API), m.profile(ctx, network.Director1, statuses)); err != nil {
+	if err := errors.Join(err, awaitQuiet(ctx, m.rig.API), m.profile(ctx, statuses)); err != nil {
 		return err
 	}
 	var errs error
@@ -97,7 +82,7 @@ func (m *measurement) singleDirector(ctx context.Context) error {
 		{idle, m.idle}, {memory, m.memory}, {oneChange, m.oneChange}, {restart, m.restart},
 	} {
 		if m.options.hasFigure(step.figure) {
-			errs = errors.Join(errs, m.try(ctx, step.figure, step.measure), m.profile(ctx, network.Director1, step.figure))
+			errs = errors.Join(errs, m.try(ctx, step.figure, step.measure), m.profile(ctx, step.figure))
 		}
 	}
 	return errs
@@ -112,8 +97,8 @@ func (m *measurement) try(ctx context.Context, figure figure, measure func(conte
 	return nil
 }
 
-// laterBaselines replaces the hosts, which stops the directors, and measures the baselines that
-// would have disturbed them.
+// laterBaselines replaces the hosts, which stops the director, and measures the baselines that
+// would have disturbed it.
 func (m *measurement) laterBaselines(ctx context.Context) error {
 	if err := m.rig.Step(ctx, nil, "up"); err != nil {
 		return err
@@ -123,20 +108,14 @@ func (m *measurement) laterBaselines(ctx context.Context) error {
 			return err
 		}
 	}
-	if !m.options.hasSystem(keepalived) || m.count > maxKeepalived || !m.options.hasFigure(fromNothing, memory, takeover) {
+	if !m.options.hasSystem(keepalived) || m.count > maxKeepalived || !m.options.hasFigure(fromNothing, memory) {
 		return nil
 	}
 	if err := m.timeStep(ctx, "keepalived", fromNothing, keepalived); err != nil {
 		return err
 	}
 	used, err := runStep[plan.Memory](ctx, m.rig, "keepalived-memory", m.count)
-	if err := m.record(err, memory, keepalived, used.Resident, "MB"); err != nil || !m.options.hasFigure(takeover) {
-		return err
-	}
-	if _, err := runStep[float64](ctx, m.rig, "keepalived-second", m.count); err != nil {
-		return err
-	}
-	return m.crash(ctx, keepalived, network.Director1)
+	return m.record(err, memory, keepalived, used.Resident, "MB")
 }
 
 func (m *measurement) memory(ctx context.Context) error {
@@ -148,11 +127,8 @@ func (m *measurement) memory(ctx context.Context) error {
 }
 
 func (m *measurement) idle(ctx context.Context) error {
-	used, err := runStep[plan.IdleUsage](ctx, m.rig, "idle", m.count)
-	if err := m.record(err, idleCPU, ours, 100*used.CPUShare, "% of a processor"); err != nil {
-		return err
-	}
-	return m.record(nil, idleRequests, ours, used.RequestsPerMinute, "a minute")
+	requests, err := runStep[float64](ctx, m.rig, "idle", m.count)
+	return m.record(err, idleRequests, ours, requests, "a minute")
 }
 
 func (m *measurement) oneChange(ctx context.Context) error {
@@ -203,49 +179,6 @@ func (m *measurement) firstStatuses(ctx context.Context, programmed time.Time) e
 	return m.record(err, statuses, ours, ready.Sub(programmed).Seconds(), "s")
 }
 
-// takeover starts the second director and crashes the active one.
-func (m *measurement) takeover(ctx context.Context) error {
-	if m.count > maxRepeated {
-		// The active director gets only one virtual server. That makes no difference to the standby.
-		if err := resetHosts(ctx, m.rig); err != nil {
-			return err
-		}
-		if _, err := runStep[float64](ctx, m.rig, "small-director", m.count); err != nil {
-			return err
-		}
-	}
-	if _, err := runStep[float64](ctx, m.rig, "second", m.count); err != nil {
-		return err
-	}
-	m.logf("the standby has programmed its table")
-	if _, _, err := awaitPair(ctx, m.rig.API); err != nil {
-		return err
-	}
-	if err := awaitQuiet(ctx, m.rig.API); err != nil {
-		return err
-	}
-	active, standby, err := awaitPair(ctx, m.rig.API)
-	if err != nil {
-		return err
-	}
-	if err := m.profile(ctx, standby, "standby"); err != nil {
-		return err
-	}
-	if err := m.crash(ctx, ours, active); err != nil {
-		return err
-	}
-	return m.profile(ctx, standby, takeover)
-}
-
-// crash crashes the active director and records the standby's announcements.
-func (m *measurement) crash(ctx context.Context, system system, active string) error {
-	announced, err := runStep[plan.Announcements](ctx, m.rig, plan.CrashStep+active, m.count)
-	if err := m.record(err, takeoverFirst, system, announced.First, "s"); err != nil {
-		return err
-	}
-	return m.record(nil, takeover, system, announced.Last, "s")
-}
-
 // timeStep records the result of a step that returns seconds.
 func (m *measurement) timeStep(ctx context.Context, step string, figure figure, system system) error {
 	seconds, err := runStep[float64](ctx, m.rig, step, m.count)
@@ -267,6 +200,6 @@ func (m *measurement) logf(format string, args ...any) {
 	fmt.Fprintf(m.out, "%5.0f s %6d  %s\n", time.Since(m.began).Seconds(), m.count, fmt.Sprintf(format, args...))
 }
 
-func (m *measurement) saveLogs(ctx context.Context, phase string) error {
-	return m.rig.SaveLogs(ctx, filepath.Join(m.options.logs, fmt.Sprintf("%d-%d-%s.log", m.count, m.number, phase)))
+func (m *measurement) saveLogs(ctx context.Context) error {
+	return m.rig.SaveLogs(ctx, filepath.Join(m.options.logs, fmt.Sprintf("%d-%d.log", m.count, m.number)))
 }

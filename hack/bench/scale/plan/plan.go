@@ -42,9 +42,6 @@ const (
 	Farm = "farm"
 )
 
-// CrashStep is the prefix of the step that crashes the named director and times the takeover.
-const CrashStep = "crash-"
-
 // Name returns the object name of a virtual server. Virtual servers are numbered from 0.
 func Name(number int) string { return fmt.Sprintf("vs-%05d", number) }
 
@@ -75,13 +72,11 @@ func host(name string, n int) network.Host {
 	return network.Host{Name: name, MAC: fmt.Sprintf("52:54:00:bb:00:%02x", n), Addresses: []string{fmt.Sprintf("10.80.0.%d/16", n)}}
 }
 
-// Directors returns the two directors.
-func Directors() []network.Host {
-	directors := []network.Host{host(network.Director1, 21), host(network.Director2, 22)}
-	for i := range directors {
-		directors[i].Management = network.Director(i + 1).Management
-	}
-	return directors
+// Director returns the director's host.
+func Director() network.Host {
+	director := host(network.Director1, 21)
+	director.Management = network.Director(1).Management
+	return director
 }
 
 // Hosts returns all hosts.
@@ -95,7 +90,7 @@ func Hosts() []network.Host {
 	for i := range Servers {
 		farm.Addresses = append(farm.Addresses, Server(i).String()+"/16")
 	}
-	return append(Directors(), host(Scratch, 23), farm, host(network.Client, 10), host(network.Router, 1))
+	return []network.Host{Director(), host(Scratch, 23), farm, host(network.Client, 10), host(network.Router, 1)}
 }
 
 // Table returns input for "ipvsadm -R" that creates the same table as a director.
@@ -111,13 +106,6 @@ func Table(count int) string {
 	return b.String()
 }
 
-// IdleUsage is the resource usage of an idle director.
-type IdleUsage struct {
-	// CPUShare is a fraction of one CPU.
-	CPUShare          float64
-	RequestsPerMinute float64
-}
-
 // Memory is the current and the peak resident memory, in MiB.
 type Memory struct{ Resident, Peak float64 }
 
@@ -130,9 +118,6 @@ type Restart struct {
 	// Writes counts changes of IPVS entries.
 	Writes int
 }
-
-// Announcements holds the seconds from an event until the first and the last VIP was announced.
-type Announcements struct{ First, Last float64 }
 
 // CheckUsage is the cost of one minute of health checks.
 type CheckUsage struct {

@@ -14,7 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/waiting"
 )
 
-// checkUsage measures the health checks of whichever system runs on the first director's host.
+// checkUsage measures the health checks of whichever system runs on the director's host.
 func checkUsage(ctx context.Context, _ int) (any, error) {
 	// Skip the startup: both systems spread their first checks over one interval and hold an election.
 	if err := waiting.For(ctx, 2*plan.FastCheckSeconds*time.Second); err != nil {

@@ -18,12 +18,8 @@ const headerTimeout = 10 * time.Second
 // canceled.
 func runFarm(ctx context.Context) error {
 	respond := func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, plan.Farm) }
-	return listenAndServe(ctx, fmt.Sprintf(":%d", plan.Port), http.HandlerFunc(respond))
-}
-
-func listenAndServe(ctx context.Context, address string, handler http.Handler) error {
 	server := &http.Server{
-		Addr: address, ReadHeaderTimeout: headerTimeout, Handler: handler,
+		Addr: fmt.Sprintf(":%d", plan.Port), ReadHeaderTimeout: headerTimeout, Handler: http.HandlerFunc(respond),
 		BaseContext: func(net.Listener) context.Context { return ctx },
 	}
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() })

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/hack/bench/programs"
 	"github.com/lvs-operator/lvs-operator/hack/bench/scale/plan"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
 // The opening lines of a health check in keepalived.conf.
@@ -16,13 +17,13 @@ const (
 )
 
 // startKeepalived returns the step that times keepalived from its start until its table is complete.
-func startKeepalived(host, check string, intervalSeconds int) step {
+func startKeepalived(check string, intervalSeconds int) step {
 	return func(ctx context.Context, count int) (any, error) {
-		command, err := programs.KeepalivedCommand(host, keepalivedConf(count, check, intervalSeconds))
+		command, err := programs.KeepalivedCommand(network.Director1, keepalivedConf(count, check, intervalSeconds))
 		if err != nil {
 			return nil, err
 		}
-		return timeTable(ctx, host, count, host, command)
+		return timeTable(ctx, count, network.Director1, command)
 	}
 }
 
@@ -37,7 +38,7 @@ vrrp_instance VI_1 {
     state BACKUP
     interface eth0
     virtual_router_id 51
-    priority 100
+    priority 254
     advert_int 1
     virtual_ipaddress {
         %s

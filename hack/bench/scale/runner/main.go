@@ -12,7 +12,6 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/hack/bench/programs"
 	"github.com/lvs-operator/lvs-operator/hack/bench/scale/plan"
-	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
 const usage = `usage: runner up          create new hosts and start the real servers
@@ -24,24 +23,21 @@ type step func(ctx context.Context, count int) (any, error)
 
 func steps() map[string]step {
 	return map[string]step{
-		"ipvsadm": restoreTable, "frames": bareFrames, "bare-statuses": bareStatuses,
-		"from-nothing": firstDirector, "second": secondDirector, "small-director": smallDirector,
-		"memory": directorMemory, "idle": idleUsage, "one-change": oneChange, "restart": restart, "recover": recoverFarm,
-		plan.CrashStep + network.Director1: takeover(network.Director1),
-		plan.CrashStep + network.Director2: takeover(network.Director2),
-		"keepalived":                       startKeepalived(network.Director1, tcpCheck, plan.DefaultCheckSeconds),
-		"keepalived-second":                startKeepalived(network.Director2, tcpCheck, plan.DefaultCheckSeconds),
-		"keepalived-TCP":                   startKeepalived(network.Director1, tcpCheck, plan.FastCheckSeconds),
-		"keepalived-HTTP":                  startKeepalived(network.Director1, httpCheck, plan.FastCheckSeconds),
-		"keepalived-memory":                keepalivedMemory,
-		"check-usage":                      checkUsage,
+		"ipvsadm": restoreTable, "bare-statuses": bareStatuses,
+		"from-nothing": startDirector,
+		"memory":       directorMemory, "idle": idleRequests, "one-change": oneChange, "restart": restart, "recover": recoverFarm,
+		"keepalived":        startKeepalived(tcpCheck, plan.DefaultCheckSeconds),
+		"keepalived-TCP":    startKeepalived(tcpCheck, plan.FastCheckSeconds),
+		"keepalived-HTTP":   startKeepalived(httpCheck, plan.FastCheckSeconds),
+		"keepalived-memory": keepalivedMemory,
+		"check-usage":       checkUsage,
 	}
 }
 
 func main() { programs.Main(run) }
 
 func run(ctx context.Context, args []string) error {
-	commands := map[string]func(context.Context) error{"up": up, "fail": failFarm, "farm": runFarm, "proxy": runProxy}
+	commands := map[string]func(context.Context) error{"up": up, "fail": failFarm, "farm": runFarm}
 	if len(args) == 1 && commands[args[0]] != nil {
 		return commands[args[0]](ctx)
 	}

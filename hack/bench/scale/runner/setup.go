@@ -31,26 +31,17 @@ func up(ctx context.Context) error {
 }
 
 // timeTable starts a program on a host, and returns the seconds until a director's table is complete.
-func timeTable(ctx context.Context, director string, count int, host string, command []string) (float64, error) {
+func timeTable(ctx context.Context, count int, host string, command []string) (float64, error) {
 	began := time.Now()
 	if _, err := network.Start(host, host, command...); err != nil {
 		return 0, err
 	}
-	completed, err := awaitTable(ctx, director, count)
+	completed, err := awaitTable(ctx, network.Director1, count)
 	return completed.Sub(began).Seconds(), err
 }
 
-func firstDirector(ctx context.Context, count int) (any, error) {
-	return timeTable(ctx, network.Director1, count, network.Director1, programs.DirectorCommand(network.Director1))
-}
-
-// secondDirector starts the standby, and returns when it could announce all VIPs.
-func secondDirector(ctx context.Context, count int) (any, error) {
-	seconds, err := timeTable(ctx, network.Director2, count, network.Director2, programs.DirectorCommand(network.Director2))
-	if err != nil {
-		return nil, err
-	}
-	return seconds, awaitVIPs(ctx, network.Director2, count)
+func startDirector(ctx context.Context, count int) (any, error) {
+	return timeTable(ctx, count, network.Director1, programs.DirectorCommand(network.Director1))
 }
 
 func failFarm(ctx context.Context) error {
@@ -61,9 +52,9 @@ func failFarm(ctx context.Context) error {
 	return terminate(ctx, pid)
 }
 
-// recoverFarm starts the real servers again, and returns when the first director uses all of them.
+// recoverFarm starts the real servers again, and returns when the director uses all of them.
 func recoverFarm(ctx context.Context, count int) (any, error) {
-	return timeTable(ctx, network.Director1, count, plan.Farm, farmCommand())
+	return timeTable(ctx, count, plan.Farm, farmCommand())
 }
 
 func executable(pid int) (string, error) { return os.Readlink(fmt.Sprintf("/proc/%d/exe", pid)) }

@@ -24,30 +24,21 @@ const (
 	requestsMetric = "rest_client_requests_total"
 )
 
-// idleUsage measures a director that has no work but its health checks.
-func idleUsage(ctx context.Context, count int) (any, error) {
+// idleRequests returns the API requests per minute of a director that has no work but its health checks.
+func idleRequests(ctx context.Context, count int) (any, error) {
 	period := samplePeriod
 	if count > manyVIPs {
 		period *= 3
 	}
-	pid, err := findProcess(network.Director1, programs.Director)
+	before, err := programs.Metric(ctx, network.Director1, requestsMetric)
 	if err != nil {
-		return nil, err
-	}
-	// The scrapes enclose the CPU samples, so their cost is not counted.
-	requestsBefore, scrapeErr := programs.Metric(ctx, network.Director1, requestsMetric)
-	cpuBefore, err := cpuSeconds(pid)
-	if err := errors.Join(scrapeErr, err); err != nil {
 		return nil, err
 	}
 	if err := waiting.For(ctx, period); err != nil {
 		return nil, err
 	}
-	cpuAfter, err := cpuSeconds(pid)
-	requestsAfter, scrapeErr := programs.Metric(ctx, network.Director1, requestsMetric)
-	return plan.IdleUsage{
-		CPUShare: (cpuAfter - cpuBefore) / period.Seconds(), RequestsPerMinute: (requestsAfter - requestsBefore) / period.Minutes(),
-	}, errors.Join(err, scrapeErr)
+	after, err := programs.Metric(ctx, network.Director1, requestsMetric)
+	return (after - before) / period.Minutes(), err
 }
 
 func directorMemory(context.Context, int) (any, error) {
