@@ -19,7 +19,7 @@ import (
 const roundTimeout = 8 * time.Minute
 
 // compare runs the remaining rounds and reports all results, even if it is interrupted. A round that
-// cannot be measured gets a row with its error, and makes compare fail at the end.
+// cannot be measured gets a row with its error, and makes compare fail at the end, without publishing.
 func compare(ctx context.Context, o options, out io.Writer) error {
 	results, err := openResults(o.out, o.fresh)
 	if err != nil {
@@ -35,13 +35,21 @@ func compare(ctx context.Context, o options, out io.Writer) error {
 		return err
 	}
 	fmt.Fprintf(out, "\n%s\nThe results are in %s.\n", report(results.rows), o.out)
-	if o.docs != "" {
-		err = errors.Join(err, harness.BenchmarkSection("takeover", "bench-takeover").Write(o.docs, report(results.rows)))
-	}
 	if failed := count(results.rows, func(r row) bool { return r.Error != "" }); failed > 0 {
-		err = errors.Join(err, fmt.Errorf("%d rounds could not be measured; --again repeats them", failed))
+		return errors.Join(err, fmt.Errorf("%d rounds could not be measured; --again repeats them", failed))
+	}
+	if o.docs != "" {
+		err = errors.Join(err, publish(o.docs, results.rows))
 	}
 	return err
+}
+
+// publish writes the report into a page, unless its rows are not comparable.
+func publish(page string, rows []row) error {
+	if _, mixed := originOf(rows); mixed {
+		return errors.New("the results combine several commits or machines, so the page is unchanged; --fresh starts over")
+	}
+	return harness.BenchmarkSection("takeover", "bench-takeover").Write(page, report(rows))
 }
 
 func runRounds(ctx context.Context, o options, rounds []round, results *results, out io.Writer) error {
@@ -109,6 +117,9 @@ func measure(ctx context.Context, rig *harness.Rig, r round, timing *stopwatch) 
 	}
 	err := rig.Step(ctx, &result, "measure", string(r.injected()))
 	timing.lap("measure")
+	if err == nil && result.Starved() {
+		err = errors.New("the machine was too busy for the client to keep its request rate")
+	}
 	return result, err
 }
 

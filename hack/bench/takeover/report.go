@@ -24,12 +24,11 @@ func (s statistics) String() string {
 	return fmt.Sprintf("%d (%d to %d)", s.median, s.low, s.high)
 }
 
-// series holds the rounds of one system, variant and event.
+// series holds the measured rounds of one system, variant and event.
 type series struct {
-	name   string
-	event  plan.Event
-	rows   []row
-	failed int
+	name  string
+	event plan.Event
+	rows  []row
 }
 
 // group splits rows into series, ordered by event and then by system.
@@ -38,7 +37,7 @@ func group(rows []row) []series {
 	for _, event := range append(plan.Events(), plan.SteadyLoad) {
 		for _, system := range plan.Systems() {
 			for _, variant := range variantsOf(rows, system) {
-				if s := seriesOf(rows, event, system, variant); len(s.rows)+s.failed > 0 {
+				if s := seriesOf(rows, event, system, variant); len(s.rows) > 0 {
 					all = append(all, s)
 				}
 			}
@@ -50,11 +49,9 @@ func group(rows []row) []series {
 func seriesOf(rows []row, event plan.Event, system plan.System, variant string) series {
 	s := series{name: round{System: system, Variant: variant}.name(", "), event: event}
 	for _, r := range rows {
-		switch {
-		case r.Event != event || r.System != system || r.Variant != variant:
-		case r.Error != "":
-			s.failed++
-		default:
+		sameSystem := r.System == system && r.Variant == variant
+		measured := r.Error == ""
+		if sameSystem && measured && r.Event == event {
 			s.rows = append(s.rows, r)
 		}
 	}
@@ -81,48 +78,39 @@ func (s series) values(field func(row) int64) statistics {
 	return statisticsOf(numbers)
 }
 
-// table formats the rows as Markdown.
-func table(rows []row) string {
-	var b strings.Builder
-	b.WriteString("| event | system | rounds | outage, ms | failing, ms | failed requests | surviving connections | moves | CPU, % |\n")
-	b.WriteString("|---|---|---|---|---|---|---|---|---|\n")
+// tables formats the rows as Markdown. A director's failure has no times, which the native benchmark measures.
+func tables(rows []row) string {
+	var directors, servers strings.Builder
+	directors.WriteString("| Director's event | System | Rounds | Surviving connections | Moves |\n|---|---|---|---|---|\n")
+	servers.WriteString("| Real server's event | System | Rounds | Surviving connections | Failing, ms | Failed requests |\n|---|---|---|---|---|---|\n")
 	for _, s := range group(rows) {
-		rounds := fmt.Sprint(len(s.rows))
-		if s.failed > 0 {
-			rounds += fmt.Sprintf(", and %d that could not be measured", s.failed)
-		}
-		if len(s.rows) == 0 {
-			fmt.Fprintf(&b, "| %s | %s | %s | | | | | | |\n", s.event, s.name, rounds)
+		survived := s.values(func(r row) int64 { return int64(r.Survived) })
+		common := fmt.Sprintf("| %s | %s | %d | %s of %d", s.event, s.name, len(s.rows), survived, plan.OpenConnections)
+		if !s.event.Backend() {
+			fmt.Fprintf(&directors, "%s | %s |\n", common, s.values(func(r row) int64 { return int64(r.Moves) }))
 			continue
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s of %d | %s of %d | %s | %d |\n", s.event, s.name, rounds,
-			s.values(func(r row) int64 { return r.OutageMs }),
+		fmt.Fprintf(&servers, "%s | %s | %s of %d |\n", common,
 			s.values(func(r row) int64 { return r.FailingMs }),
 			s.values(func(r row) int64 { return int64(r.Failed) }),
-			s.values(func(r row) int64 { return int64(r.Requests) }).median,
-			s.values(func(r row) int64 { return int64(r.Survived) }), plan.OpenConnections,
-			s.values(func(r row) int64 { return int64(r.Moves) }),
-			s.values(func(r row) int64 { return r.CPUPercent }).median)
+			s.values(func(r row) int64 { return int64(r.Requests) }).median)
 	}
-	return b.String()
+	return directors.String() + "\n" + servers.String()
 }
 
-// report returns the table with its origin and any warnings.
-func report(rows []row) string {
+func originOf(rows []row) (sentence string, mixed bool) {
 	origins := make([]harness.Origin, len(rows))
 	for i, r := range rows {
 		origins[i] = r.Origin
 	}
+	return harness.Summarize(origins...)
+}
+
+// report returns the tables with their origin, and lists failed rounds and false takeovers.
+func report(rows []row) string {
 	var b strings.Builder
-	origin, mixed := harness.Summarize(origins...)
-	fmt.Fprintln(&b, origin)
-	if mixed {
-		b.WriteString("**These results combine several commits or machines.**\n")
-	}
-	if starved := count(rows, func(r row) bool { return r.Error == "" && r.Starved() }); starved > 0 {
-		fmt.Fprintf(&b, "**In %d rounds the client could not keep up its request rate. The machine was busy, so the results are unreliable.**\n", starved)
-	}
-	b.WriteString("\n" + table(rows))
+	origin, _ := originOf(rows)
+	b.WriteString(origin + "\n\n" + tables(rows))
 	for _, r := range rows {
 		if r.Error != "" {
 			fmt.Fprintf(&b, "\nNot measured: %s: %s\n", r.round, strings.ReplaceAll(r.Error, "\n", " "))

@@ -1,6 +1,9 @@
 package main
 
 import (
+	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -28,7 +31,7 @@ func measured(system plan.System, variant string, number int, outage int64) row 
 		round: round{System: system, Variant: variant, Event: plan.NodeCrash, Round: number},
 		Result: plan.Result{
 			Requests: 600, CountedMs: 12000, Failed: int(outage / 20), OutageMs: outage, FailingMs: outage,
-			OpenConnections: 20, Survived: number, Moves: 1, CPUPercent: 7,
+			OpenConnections: 20, Survived: number, Moves: 1,
 		},
 		Origin: harness.Origin{At: "2026-01-02T03:04:05Z", Commit: "abc", Machine: "a machine"},
 	}
@@ -42,24 +45,47 @@ func TestReportShowsMediansAndFailedRounds(t *testing.T) {
 		measured(plan.KeepalivedClassic, "", 1, 3000), measured(plan.KeepalivedClassic, "", 2, 2800),
 		measured(plan.KeepalivedClassic, "", 3, 3300), broken,
 	}
+	rows[0].Event = plan.BackendRST
 	want := `Measured on 2026-01-02 at commit abc. Hardware: a machine.
 
-| event | system | rounds | outage, ms | failing, ms | failed requests | surviving connections | moves | CPU, % |
-|---|---|---|---|---|---|---|---|---|
-| node-crash | keepalived-classic | 3, and 1 that could not be measured | 3000 (2800 to 3300) | 3000 (2800 to 3300) | 150 (140 to 165) of 600 | 2 (1 to 3) of 20 | 1 | 7 |
-| node-crash | ours, wrr | 1 | 400 | 400 | 20 of 600 | 1 of 20 | 1 | 7 |
-| node-crash | ours, mh | 1 | 500 | 500 | 25 of 600 | 1 of 20 | 1 | 7 |
+| Director's event | System | Rounds | Surviving connections | Moves |
+|---|---|---|---|---|
+| node-crash | keepalived-classic | 3 | 2 (1 to 3) of 20 | 1 |
+| node-crash | ours, mh | 1 | 1 of 20 | 1 |
+
+| Real server's event | System | Rounds | Surviving connections | Failing, ms | Failed requests |
+|---|---|---|---|---|---|
+| backend-rst | ours, wrr | 1 | 1 of 20 | 400 | 20 of 600 |
 
 Not measured: keepalived-classic, node-crash, round 4: it broke
 `
 	if diff := cmp.Diff(want, report(rows)); diff != "" {
 		t.Errorf("report (-want +got):\n%s", diff)
 	}
-	rows[1].Commit, rows[2].Requests, rows[2].MovedBefore = "def", 500, 2
-	text := report(rows)
-	for _, warning := range []string{"several commits", "In 1 rounds the client could not keep up", "moved 2 times before the event: keepalived-classic, node-crash, round 1"} {
-		if !strings.Contains(text, warning) {
-			t.Errorf("report does not contain %q:\n%s", warning, text)
+	rows[2].MovedBefore = 2
+	if text := report(rows); !strings.Contains(text, "moved 2 times before the event: keepalived-classic, node-crash, round 1") {
+		t.Errorf("the report omits a false takeover:\n%s", text)
+	}
+}
+
+func TestOnlySoundResultsArePublished(t *testing.T) {
+	for name, change := range map[string]func(*row){
+		"sound":          func(*row) {},
+		"failed round":   func(r *row) { r.Error = "too busy" },
+		"another commit": func(r *row) { r.Commit = "def" },
+	} {
+		o := options{out: filepath.Join(t.TempDir(), "results.json"), docs: filepath.Join(t.TempDir(), "page.md")}
+		rows := []row{measured(plan.Ours, "wrr", 1, 400), measured(plan.Ours, "wrr", 2, 400)}
+		change(&rows[1])
+		if err := harness.WriteResults(o.out, rows); err != nil {
+			t.Fatal(err)
+		}
+		err := compare(t.Context(), o, io.Discard)
+		_, statErr := os.Stat(o.docs)
+		succeeded := err == nil
+		published := statErr == nil
+		if want := name == "sound"; succeeded != want || published != want {
+			t.Errorf("%s: compare() = %v, published = %t", name, err, published)
 		}
 	}
 }

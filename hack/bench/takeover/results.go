@@ -95,7 +95,7 @@ func schedule(o options) []round {
 // variants returns the variants with which a system runs an event, or nil if it skips the event.
 func variants(o options, event plan.Event, system plan.System, number int) []string {
 	switch {
-	case event == plan.SteadyLoad && (number > 0 || system != plan.Ours), system.ShortInterval() > 0 && event != plan.NodeCrash:
+	case event == plan.SteadyLoad && (number > 0 || system != plan.Ours):
 		return nil
 	case event.Backend() && system != plan.Ours && system != plan.KeepalivedClassic:
 		return nil // All configurations of keepalived have the same health check.

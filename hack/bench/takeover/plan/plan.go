@@ -9,26 +9,17 @@ type System string
 
 // The systems. KeepalivedClassic uses VRRP version 2 with one advertisement per second.
 // KeepalivedTuned uses version 3 with ten per second, and is otherwise the same. KeepalivedSync adds
-// the connection sync daemon to that, with the thresholds that directors use. The last three are
-// KeepalivedTuned with shorter intervals: that of a director, and down to the minimum of VRRP.
+// the connection sync daemon to that, with the thresholds that directors use.
 const (
 	Ours              System = "ours"
 	KeepalivedClassic System = "keepalived-classic"
 	KeepalivedTuned   System = "keepalived-tuned"
 	KeepalivedSync    System = "keepalived-sync"
-	Keepalived50      System = "keepalived-50ms"
-	Keepalived20      System = "keepalived-20ms"
-	Keepalived10      System = "keepalived-10ms"
 )
 
 // Systems returns all systems in the order in which they are measured.
 func Systems() []System {
-	return []System{KeepalivedClassic, KeepalivedTuned, KeepalivedSync, Keepalived50, Keepalived20, Keepalived10, Ours}
-}
-
-// ShortInterval returns the advertisement interval of a system that is measured only with NodeCrash, or 0.
-func (s System) ShortInterval() time.Duration {
-	return map[System]time.Duration{Keepalived50: 50, Keepalived20: 20, Keepalived10: 10}[s] * time.Millisecond
+	return []System{KeepalivedClassic, KeepalivedTuned, KeepalivedSync, Ours}
 }
 
 // Event is the failure that a round injects.
@@ -117,8 +108,6 @@ type Result struct {
 	// MovedBefore counts spurious moves before the event. If there are any, the open connections
 	// may not have used the director that failed.
 	MovedBefore int `json:"movedBefore,omitempty"`
-	// CPUPercent is the share of one CPU that the processes of the active director used before the event.
-	CPUPercent int64 `json:"cpuPercent"`
 	// Errors are up to five distinct errors of failed requests.
 	Errors []string `json:"errors,omitempty"`
 	// Active is the director that was active before the event, or empty if unknown.

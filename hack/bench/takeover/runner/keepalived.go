@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -11,14 +10,14 @@ import (
 
 // keepalivedConf returns a director's keepalived.conf.
 func keepalivedConf(system plan.System, host string) string {
-	state, priority := "BACKUP", 99
+	state, priority := "BACKUP", 253
 	if host == network.Director1 {
-		state, priority = "MASTER", 100
+		state, priority = "MASTER", 254
 	}
 	version, instance := "2", "    advert_int 1\n    authentication {\n        auth_type PASS\n        auth_pass 1111\n    }\n"
 	if system != plan.KeepalivedClassic {
 		// Version 3 has no authentication.
-		version, instance = "3", fmt.Sprintf("    advert_int %g\n", cmp.Or(system.ShortInterval().Seconds(), 0.1))
+		version, instance = "3", "    advert_int 0.1\n"
 	}
 	sync := ""
 	if system == plan.KeepalivedSync {

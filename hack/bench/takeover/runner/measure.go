@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"math"
 	"os"
 	"os/exec"
 	"syscall"
@@ -28,7 +27,6 @@ func measure(ctx context.Context, event plan.Event) (plan.Result, error) {
 		return plan.Result{}, err
 	}
 	defer client.kill()
-	began, usedBefore := time.Now(), cpuTimes()
 	if err := awaitEventTime(ctx, event); err != nil {
 		return plan.Result{}, err
 	}
@@ -36,7 +34,6 @@ func measure(ctx context.Context, event plan.Event) (plan.Result, error) {
 	if err != nil {
 		return plan.Result{}, err
 	}
-	cpu := 100 * (cpuTimes()[active] - usedBefore[active]).Seconds() / time.Since(began).Seconds()
 	inject, err := prepare(ctx, event, active)
 	if err != nil {
 		return plan.Result{}, err
@@ -52,21 +49,7 @@ func measure(ctx context.Context, event plan.Event) (plan.Result, error) {
 	}
 	result, err := client.result()
 	result.Active = active
-	result.CPUPercent = int64(math.Round(cpu))
 	return result, err
-}
-
-// cpuTimes returns the CPU time of the processes on each director.
-func cpuTimes() map[string]time.Duration {
-	all := map[string]time.Duration{}
-	for _, host := range plan.Directors() {
-		pids, _ := network.Processes(host.Name) // The event fails for a missing host.
-		for _, pid := range pids {
-			used, _ := programs.ProcessUsage(pid) // A thread may exit meanwhile.
-			all[host.Name] += used.CPU
-		}
-	}
-	return all
 }
 
 // awaitEventTime lets the open connections age. For APIOutageCrash it also starts the outage.

@@ -26,13 +26,13 @@ TCP  192.168.11.200:80 wrr
 func TestKeepalivedConf(t *testing.T) {
 	master, backup := network.Director1, network.Director2
 	classic := keepalivedConf(plan.KeepalivedClassic, master)
-	for _, line := range []string{"vrrp_version 2", "state MASTER", "priority 100", "advert_int 1\n", "delay_loop 6", "connect_timeout 10", "weight 2"} {
+	for _, line := range []string{"vrrp_version 2", "state MASTER", "priority 254", "advert_int 1\n", "delay_loop 6", "connect_timeout 10", "weight 2"} {
 		if !strings.Contains(classic, line) {
 			t.Errorf("the classic master has no %q:\n%s", line, classic)
 		}
 	}
 	tuned := keepalivedConf(plan.KeepalivedTuned, backup)
-	for _, line := range []string{"vrrp_version 3", "state BACKUP", "priority 99", "advert_int 0.1\n"} {
+	for _, line := range []string{"vrrp_version 3", "state BACKUP", "priority 253", "advert_int 0.1\n"} {
 		if !strings.Contains(tuned, line) {
 			t.Errorf("the tuned backup has no %q:\n%s", line, tuned)
 		}
