@@ -55,6 +55,9 @@ NATIVE = $(RIG) -timeout 3h -v ./test/native
 NATIVE_FLAGS = $(if $(PRODUCT),-product $(abspath $(PRODUCT))) $(if $(PROFILES),-profiles $(abspath $(PROFILES)))
 # A run with options does not replace the published table.
 NATIVE_BENCH = -args -all $(NATIVE_FLAGS) $(if $(PRODUCT)$(PROFILES)$(SIZES)$(CUTS),,-docs $(abspath docs/reference/benchmarks.md))
+# BASELINE=COMMIT adds that version to a native benchmark, which then only prints its table.
+CHECKOUT_BASELINE = $(if $(BASELINE),$(call checkout,$(BASELINE)))
+BASELINE_FLAG = $(if $(BASELINE),-baseline $(abspath out/baseline))
 # lifecycle TEST runs one part of the lifecycle suite.
 lifecycle = cd test/robustness/lifecycle && $(RIG) -timeout 0 -v -run '^$(1)$$' -args -seed $(or $(SEED),1) -for $(or $(FOR),10m) -events '$(EVENTS)' \
   -compare=$(or $(COMPARE),true) $(if $(FLOW_CACHE),-flow-cache) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
@@ -285,16 +288,16 @@ bench-connections: ## Measure memory, sync, a takeover, a scrape and a pod chang
 
 .PHONY: bench-takeover-native
 bench-takeover-native: ## Time takeovers beside keepalived's, without emulation (30 minutes). CUTS=20 shortens that. RUN=Settings, Conditions, ManyVIPs or False selects a table; Versions compares with BASELINE.
-	@$(call checkout,$(or $(BASELINE),08f17e4d))
-	@$(NATIVE) -run 'TestBenchTakeover($(RUN))' $(NATIVE_BENCH) -baseline $(abspath out/baseline) $(if $(CUTS),-cuts $(CUTS))
+	@$(CHECKOUT_BASELINE)
+	@$(NATIVE) -run 'TestBenchTakeover($(RUN))' $(NATIVE_BENCH) $(BASELINE_FLAG) $(if $(CUTS),-cuts $(CUTS))
 
 .PHONY: bench-takeover
 bench-takeover: bench-takeover-native ## Compare takeovers with keepalived's (an hour) and MetalLB's (20 minutes). Resumes an interrupted run. FOR=35m limits the keepalived part, FRESH=1 starts over.
-	@$(GO) run ./hack/bench/takeover --docs docs/reference/benchmarks.md $(if $(FOR),--for $(FOR)) $(if $(FRESH),--fresh)
+	@$(GO) run ./hack/bench/takeover --again --docs docs/reference/benchmarks.md $(if $(FOR),--for $(FOR)) $(if $(FRESH),--fresh)
 	@$(GO) run ./hack/bench/services --docs docs/reference/benchmarks.md
 
 .PHONY: bench-scale
-bench-scale: ## Measure directors with up to 10,000 virtual servers, about 50 minutes; resumes an interrupted run. FRESH=1 starts over.
+bench-scale: ## Measure directors with up to 10,000 virtual servers, in up to 50 minutes; resumes an interrupted run. FRESH=1 starts over.
 	@$(GO) run ./hack/bench/scale --docs docs/reference/benchmarks.md $(if $(FRESH),--fresh)
 
 .PHONY: bench-cluster
@@ -304,14 +307,14 @@ bench-cluster: ## Measure all programs among SIZES=30,300,1000 simulated nodes, 
 	@$(NATIVE) -run TestBenchCluster $(NATIVE_BENCH) $(if $(SIZES),-sizes $(SIZES))
 
 .PHONY: bench-rest
-bench-rest: ## Compare the cost of idle directors and of health checks with that of an earlier commit (BASELINE), without emulation.
-	@$(call checkout,$(or $(BASELINE),14dc05b5))
-	@$(NATIVE) -run TestBenchRest $(NATIVE_BENCH) -baseline $(abspath out/baseline)
+bench-rest: ## Measure idle directors and health checks, without emulation. BASELINE=COMMIT prints a comparison instead.
+	@$(CHECKOUT_BASELINE)
+	@$(NATIVE) -run TestBenchRest $(NATIVE_BENCH) $(BASELINE_FLAG)
 
 .PHONY: bench-rules
-bench-rules: ## Measure what the rules cost a node's other traffic, beside those of an earlier commit (BASELINE), without emulation.
-	@$(call checkout,$(or $(BASELINE),08f17e4d))
-	@$(NATIVE) -run TestBenchRules $(NATIVE_BENCH) -baseline $(abspath out/baseline)
+bench-rules: ## Measure what the rules cost a node's other traffic, without emulation. BASELINE=COMMIT prints a comparison instead.
+	@$(CHECKOUT_BASELINE)
+	@$(NATIVE) -run TestBenchRules $(NATIVE_BENCH) $(BASELINE_FLAG)
 
 .PHONY: bench-bulk
 bench-bulk: ## Print the part of bench-scale that programs 500 VirtualServers, beside ipvsadm.

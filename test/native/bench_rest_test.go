@@ -40,7 +40,7 @@ func TestBenchRest(t *testing.T) {
 	rigtest.Long(t)
 	r := newSite(t)
 	rigtest.Respond(t, farm, ":80")
-	b := restBench{pools: newPools(t, r, 2), table: newTable("Commit"), processes: map[*pool][]*process{}}
+	b := restBench{pools: newPools(t, r, 2), table: newTable("Cost"), processes: map[*pool][]*process{}}
 	defer b.table.publish(t, "rest", "bench-rest")
 	for _, p := range b.pools {
 		for i, role := range []string{"active", "standby"} {
@@ -110,8 +110,8 @@ func (b *restBench) setIdle(t *testing.T, step string, used restUsage) {
 func (b *restBench) set(t *testing.T, row string, value func(*pool) float64) {
 	t.Helper()
 	first := value(b.pools[0])
-	b.table.set(row, b.pools[0].version.commit(t), "%.1f", first)
+	b.table.set(row, b.pools[0].version.column(t), "%.1f", first)
 	for _, p := range b.pools[1:] {
-		b.table.set(row, p.version.commit(t), "%.1f (%.2f×)", value(p), value(p)/first)
+		b.table.set(row, p.version.column(t), "%.1f (%.2f×)", value(p), value(p)/first)
 	}
 }

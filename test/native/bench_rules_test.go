@@ -55,7 +55,7 @@ func TestBenchRules(t *testing.T) {
 	if err := network.Sysctl("", "net.bridge.bridge-nf-call-iptables=0"); !errors.Is(err, fs.ErrNotExist) {
 		rigtest.Must(t, err)
 	}
-	control, pools, results := addNode(t, r, network.Worker(1), nil), newPools(t, r, 2), newTable("Commit")
+	control, pools, results := addNode(t, r, network.Worker(1), nil), newPools(t, r, 2), newTable("Request rate")
 	defer results.publish(t, "rules", "bench-rules")
 	startNginx(t, control)
 	for i, p := range pools {
@@ -67,12 +67,12 @@ func TestBenchRules(t *testing.T) {
 	}
 	nodes, columns := []*rigtest.Node{}, []string{}
 	for _, p := range pools {
-		nodes, columns = append(nodes, p.directors[0]), append(columns, p.version.commit(t))
+		nodes, columns = append(nodes, p.directors[0]), append(columns, p.version.column(t))
 	}
 	empty := addNode(t, r, network.Worker(2), nil)
 	startNginx(t, empty)
 	chains := copyBaseChains(t, nodes[len(nodes)-1], empty)
-	nodes, columns = append(nodes, empty), append(columns, fmt.Sprintf("its %d base chains, without rules", chains))
+	nodes, columns = append(nodes, empty), append(columns, fmt.Sprintf("our %d base chains, without rules", chains))
 	for _, connection := range []string{"keep-alive", "close"} {
 		ratios := make([][]float64, len(nodes))
 		for range rounds {

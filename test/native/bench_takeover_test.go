@@ -87,6 +87,9 @@ func TestBenchTakeoverSettings(t *testing.T) {
 // TestBenchTakeoverVersions shows whether a change has slowed the usual takeover. The manual does not publish it.
 func TestBenchTakeoverVersions(t *testing.T) {
 	rigtest.Long(t)
+	if *baseline == "" {
+		t.Skip("needs BASELINE")
+	}
 	var layouts []layout
 	for _, v := range versions() {
 		layouts = append(layouts, layout{version: v})
@@ -155,7 +158,7 @@ func keepPausing(t *testing.T, node *rigtest.Node, d time.Duration) (stop func()
 	}
 }
 
-// TestBenchTakeoverFalse compares versions under faults that must move nothing.
+// TestBenchTakeoverFalse counts changes of role under faults that must move nothing.
 func TestBenchTakeoverFalse(t *testing.T) {
 	rigtest.Long(t)
 	lose := func(percent int) func(*rigtest.Node) {
@@ -194,7 +197,7 @@ func TestBenchTakeoverFalse(t *testing.T) {
 		for _, node := range s.nodes {
 			changes += roleChanges(t, node) - before[node]
 		}
-		results.set(faults[i%len(faults)].name, s.version.commit(t), "%d", changes)
+		results.set(faults[i%len(faults)].name, s.version.column(t), "%d", changes)
 	}
 	results.publish(t, "takeover-false", "bench-takeover")
 }

@@ -25,7 +25,7 @@ import (
 var (
 	sizes    = flag.String("sizes", "30,300,1000", "ascending numbers of nodes for TestBenchCluster")
 	cuts     = flag.Int("cuts", 200, "power cuts for each setting of TestBenchTakeoverSettings; the other takeover benchmarks make a tenth")
-	baseline = flag.String("baseline", "", "absolute path of a `checkout` that benchmarks compare with")
+	baseline = flag.String("baseline", "", "absolute path of a `checkout` that benchmarks compare with; such a run ignores -docs")
 	docs     = flag.String("docs", "", "absolute path of the Markdown `page` for the tables")
 	profiles = flag.String("profiles", "", "absolute path of a `directory` for the profiles of each phase")
 )
@@ -89,6 +89,15 @@ func (v version) commit(t *testing.T) string {
 	text, err := os.ReadFile(v.file("commit"))
 	rigtest.Must(t, err)
 	return string(text)
+}
+
+// column returns the heading of a version's results. Only a comparison names commits.
+func (v version) column(t *testing.T) string {
+	t.Helper()
+	if *baseline == "" {
+		return "ours"
+	}
+	return v.commit(t)
 }
 
 // install makes a node run this version.

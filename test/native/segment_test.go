@@ -38,11 +38,11 @@ type layout struct {
 func (l layout) String() string {
 	switch {
 	case l.keepalived:
-		return fmt.Sprintf("keepalived, %d ms", l.heartbeat.Milliseconds())
+		return fmt.Sprintf("keepalived, %d ms, priority %d", l.heartbeat.Milliseconds(), vrrpPriority)
 	case l.heartbeat > 0:
 		return fmt.Sprintf("ours, %d ms", l.heartbeat.Milliseconds())
 	default:
-		return "ours, defaults"
+		return "ours, defaults (50 ms, longer wait)"
 	}
 }
 
@@ -153,6 +153,9 @@ func (s *segment) serve(t *testing.T, vips []netip.Addr) {
 	}
 }
 
+// vrrpPriority is the highest that a backup can have. It gives the shortest Skew_Time (RFC 5798), and so the fastest takeover.
+const vrrpPriority = 254
+
 // vrrpConfig lists one VIP in advertisements, which hold at most 255.
 const vrrpConfig = `global_defs {
 	vrrp_version 3
@@ -163,7 +166,7 @@ vrrp_instance bench {
 	nopreempt
 	interface eth0
 	virtual_router_id 51
-	priority 100
+	priority %d
 	advert_int %g
 	virtual_ipaddress {
 		%s
@@ -184,7 +187,7 @@ func (s *segment) start(t *testing.T, node *rigtest.Node) {
 	for _, vip := range s.addresses() {
 		vips = append(vips, vip.String())
 	}
-	config := fmt.Sprintf(vrrpConfig, s.heartbeat.Seconds(), vips[0], strings.Join(vips[1:], "\n"))
+	config := fmt.Sprintf(vrrpConfig, vrrpPriority, s.heartbeat.Seconds(), vips[0], strings.Join(vips[1:], "\n"))
 	command, err := programs.KeepalivedCommand(node.Name, config, "--vrrp")
 	rigtest.Must(t, err)
 	_, err = network.Start(node.Name, node.Name, command...)

@@ -39,7 +39,7 @@ func (b *table) String() string {
 	return text.String()
 }
 
-// publish prints the table. Unless the test has failed, it also writes it into a section of the page -docs.
+// publish prints the table. Unless the test has failed or compares versions, it also writes it into a section of the page -docs.
 func (b *table) publish(t *testing.T, section, target string) {
 	t.Helper()
 	origin, err := harness.NativeOrigin(current.commit(t))
@@ -47,7 +47,8 @@ func (b *table) publish(t *testing.T, section, target string) {
 	sentence, _ := harness.Summarize(origin)
 	text := sentence + "\n\n" + b.String()
 	fmt.Print(text)
-	if *docs != "" && !t.Failed() {
+	publishable := *baseline == "" && !t.Failed()
+	if *docs != "" && publishable {
 		rigtest.Must(t, harness.BenchmarkSection(section, target).Write(*docs, text))
 	}
 }
