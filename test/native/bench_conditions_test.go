@@ -29,7 +29,7 @@ func conditions(t *testing.T) []condition {
 		}
 	}
 	return []condition{
-		{"None", layout{}, none},
+		{"None (control)", layout{}, none},
 		{"No gateway; a node is the only reference host", layout{noGateway: true, worker: true}, none},
 		{"The standby has paused for 0.6 s", layout{}, shortlyAfter(func(s *segment) { pause(t, s.standbys()[0], 600*ms) })},
 		{"The standby keeps pausing for 160 ms", layout{}, func(s *segment) func() {
