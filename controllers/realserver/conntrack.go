@@ -55,15 +55,6 @@ func (m *conntrackMonitor) poll(ctx context.Context, kernel Connections, now tim
 	}
 }
 
-// untilNextPoll returns when to poll again while replies are missing, or else 0. A reconcile is too
-// costly to run at this interval on every node.
-func (m *conntrackMonitor) untilNextPoll(now time.Time) time.Duration {
-	if m.unanswered <= maxUnanswered {
-		return 0
-	}
-	return max(m.nextPoll.Sub(now), time.Millisecond)
-}
-
 func (m *conntrackMonitor) record(forwarded, answered uint64, now time.Time) {
 	if forwarded < m.forwarded || answered < m.answered {
 		m.forwarded, m.answered = 0, 0 // The nftables table was recreated.

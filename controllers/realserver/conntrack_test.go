@@ -24,21 +24,6 @@ func (c *fakeConnections) Traffic(context.Context) (forwarded, answered uint64, 
 
 func (c *fakeConnections) Tracked() (entries, capacity int, err error) { return c.entries, 1000, c.err }
 
-func TestMissingRepliesShortenThePollInterval(t *testing.T) {
-	f, _ := routedFixture(t, pod("web", "web"))
-	kernel := &fakeConnections{}
-	f.controller.Forwarder.Connections = kernel
-	f.reconcileAfter(time.Minute)
-	kernel.forwarded = 50
-	for _, want := range []time.Duration{conntrackPollInterval, resyncInterval} {
-		f.reconcileAfter(time.Minute)
-		if result, err := f.controller.Reconcile(t.Context(), request); err != nil || result.RequeueAfter != want {
-			t.Errorf("with %d replies, the next reconcile is in %s (%v), want %s", kernel.answered, result.RequeueAfter, err, want)
-		}
-		kernel.answered++
-	}
-}
-
 func TestConnectionsTrackedCondition(t *testing.T) {
 	f, _ := routedFixture(t, pod("web", "web"))
 	kernel := &fakeConnections{}

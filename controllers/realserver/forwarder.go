@@ -161,7 +161,6 @@ func (f *Forwarder) sync(
 		wait = soonest(wait, startupPollInterval)
 	}
 	f.pollMonitors(ctx, next)
-	wait = soonest(wait, f.monitors.conntrack.untilNextPoll(f.Now()))
 	return wait, errors.Join(guardErr, egressErr, tunnelErr)
 }
 
