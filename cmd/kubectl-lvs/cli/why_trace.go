@@ -81,7 +81,7 @@ func (s *session) whyWithTrace(ctx context.Context, q diagnose.Query, o trace.Op
 	}
 	printText := func() {
 		printReport(s.stdout, report.Report)
-		printTrace(s.stdout, traced)
+		printTrace(s.stdout, traced, report.Status)
 		s.warn(report.Gaps)
 	}
 	if err := s.print(report, printText); err != nil {
@@ -90,7 +90,7 @@ func (s *session) whyWithTrace(ctx context.Context, q diagnose.Query, o trace.Op
 	return exitStatuses[report.Status]
 }
 
-func printTrace(out io.Writer, report *trace.Report) {
+func printTrace(out io.Writer, report *trace.Report, combined diagnose.Status) {
 	if report == nil {
 		return
 	}
@@ -98,6 +98,9 @@ func printTrace(out io.Writer, report *trace.Report) {
 	printSteps(out, report.Hops)
 	fmt.Fprintln(out)
 	printLine(out, "%s", report.Summary)
+	if combined != report.Status {
+		fmt.Fprintln(out, "The fault above the trace remains, and can affect other connections.")
+	}
 	if report.Problem == nil {
 		return
 	}
