@@ -19,6 +19,8 @@ type evidence struct {
 	vs     *v1alpha1.VirtualServer
 	target telemetry.Target
 	client netip.Addr
+	// clientDropped is Query.ClientDropped.
+	clientDropped bool
 	// ports was read before the probes, and afterProbes after them.
 	ports, afterProbes cluster.Ports
 	probes             map[cluster.Reporter]telemetry.Probe

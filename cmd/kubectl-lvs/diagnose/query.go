@@ -19,6 +19,8 @@ type Query struct {
 	Target                            telemetry.Target
 	// Client is compared with sourceRanges and the active director's firewall.
 	Client netip.Addr
+	// ClientDropped means that a trace saw its packets enter a director, and not leave.
+	ClientDropped bool
 }
 
 // ParseQuery parses ADDRESS[:PORT[/PROTOCOL]], vs/NAME or svc/NAME.
