@@ -65,6 +65,7 @@ func (s *session) whyWithTrace(ctx context.Context, q diagnose.Query, o trace.Op
 	}
 	if traced != nil {
 		q.Target = traced.Target
+		q.ClientDropped = traced.StopsOnDirector()
 		if traced.Client.IsValid() {
 			q.Client = traced.Client
 		}

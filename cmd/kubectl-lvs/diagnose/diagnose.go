@@ -70,6 +70,7 @@ func Run(ctx context.Context, c Cluster, state *cluster.State, q Query) (Report,
 	}
 	report.Gaps = cluster.MergeGaps(report.Gaps, gather(ctx, c, state, selected)...)
 	for _, e := range selected {
+		e.clientDropped = q.ClientDropped
 		e.choosePort()
 		e.objects = readObjects(ctx, c, e.vs, e.port.Proxied, e.hops())
 		if len(e.inService(telemetry.RealServer)) == 0 {

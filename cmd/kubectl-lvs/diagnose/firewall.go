@@ -19,7 +19,10 @@ func (e *evidence) firewall() finding {
 	if f, filtered := filteredClients(e); filtered {
 		return f
 	}
+	chain, _ := chainFor(e, e.client)
 	switch reply, from := e.through(); {
+	case e.clientDropped && drops(chain) && len(e.inService(telemetry.RealServer)) > 0:
+		return e.dropped(chain, fmt.Sprintf("packets from %s reach the director, but do not leave it", e.client))
 	case reply == telemetry.Accepted:
 		return standbyPasses(e, from).with(details...)
 	case failed(reply) && e.port.Announced && serversStatus(e) != Failed && !networkDrops(e):

@@ -51,12 +51,14 @@ func TestFirewallBySource(t *testing.T) {
 	office := chainAdmits("203.0.113.0/24")
 	remote := fromClient("203.0.113.7")
 	uncertain := func(s *site) { s.probes["a"].Firewall.Uncertain = true }
+	traced := func(s *site) { s.query.ClientDropped = true }
 	reported := func(s *site) { s.vs.Status.Conditions[2].Reason = v1alpha1.ReasonDroppedBeforeIPVS }
 	wantResults(t, []siteCase{
 		{"only nodes", []change{nodes}, "ok", "chain input appears to drop"},
 		{"a client in an ipset", []change{nodes, remote, uncertain}, "ok", "firewall untested"},
 		{"a dropped client", []change{nodes, remote}, "DroppedBeforeIPVS", "ufw allow"},
 		{"IPv6", []change{overIPv6, nodes, fromClient("2001:db8::7")}, "DroppedBeforeIPVS", "ufw allow"},
+		{"a traced client on one node", []change{oneNode, nodes, remote, traced}, "DroppedBeforeIPVS", "ufw allow"},
 		{"counted drops", []change{nodes, reported}, "DroppedBeforeIPVS", "ufw allow"},
 		{"an admitted client", []change{nodes, fromClient("192.0.2.23")}, "ok", "answers from b."},
 		{"the whole network", []change{chainAdmits("192.0.2.0/24")}, "ok", "not all clients"},

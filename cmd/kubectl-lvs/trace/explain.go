@@ -1,15 +1,21 @@
 package trace
 
 import (
+	"slices"
 	"strings"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/diagnose"
 )
 
-// Explain replaces the suspicion of a director's firewall if the diagnosis of the same port shows that the director
-// does not forward by design.
+// StopsOnDirector reports whether the client's packets entered a director, and did not leave.
+func (r *Report) StopsOnDirector() bool {
+	return r != nil && r.Problem != nil && r.Problem.Cause == CauseDroppedOnDirector
+}
+
+// Explain replaces the likely causes of such a gap if the diagnosis of the same port has found the real one.
 func (r *Report) Explain(diagnosis diagnose.Report) {
-	if r == nil || r.Problem == nil || r.Problem.Cause != CauseDroppedOnDirector {
+	if !r.StopsOnDirector() {
 		return
 	}
 	for _, path := range diagnosis.Paths {
@@ -17,9 +23,14 @@ func (r *Report) Explain(diagnosis diagnose.Report) {
 			continue
 		}
 		failed := path.Steps[len(path.Steps)-1].Name
-		if failed == "programmed" || failed == "servers" || path.Problem.Cause == diagnose.CauseClientNotAllowed {
-			r.Summary = strings.TrimSuffix(r.Summary, r.Problem.Cause) + path.Problem.Cause
-			r.Problem = &Problem{Problem: *path.Problem, LikelyCauses: []string{"The step " + failed + " has found the cause."}}
+		if !slices.Contains([]string{"firewall", "programmed", "servers"}, failed) {
+			continue
 		}
+		r.Problem = &Problem{Problem: *path.Problem, LikelyCauses: []string{"The step " + failed + " has found the cause."}}
+		if r.Problem.Cause == v1alpha1.ReasonDroppedBeforeIPVS {
+			r.Problem.Cause = CauseDroppedOnDirector
+		}
+		r.Summary = strings.TrimSuffix(r.Summary, CauseDroppedOnDirector) + r.Problem.Cause
+		return
 	}
 }
