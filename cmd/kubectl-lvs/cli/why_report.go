@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/diagnose"
 )
@@ -55,8 +56,11 @@ func suggestTrace(out io.Writer, report diagnose.Report, subject string, q diagn
 	if q.Service != "" || q.VirtualServer != "" {
 		command += " -n " + q.Namespace
 	}
+	hasTCP := slices.ContainsFunc(report.Paths, func(path diagnose.Path) bool { return strings.Contains(path.Subject, "/TCP") })
 	if q.Client.IsValid() {
 		command += " --from " + q.Client.String()
+	} else if !hasTCP {
+		command += " --from CLIENT"
 	}
 	printLine(out, "If a client still fails, follow a real connection:")
 	printLine(out, "    %s", command)

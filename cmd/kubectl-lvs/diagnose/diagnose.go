@@ -167,7 +167,7 @@ func (e *evidence) follow() Path {
 		if f.status == Failed && slices.Contains([]string{"firewall", "last hop", "return path"}, step.name) {
 			f = f.with(possibleFilters(e)...)
 		}
-		path.add(step.name, f)
+		path.add(step.name, withoutLastDrain(e, f))
 		if path.Status == Failed {
 			return path
 		}

@@ -134,7 +134,8 @@ func (e *evidence) through() (reply telemetry.Reply, from string) {
 	for i := range e.pool {
 		node := e.pool[i].Name
 		got := e.probes[directorOn(node)].Through
-		if got == telemetry.Silent && mayDropOwnProbe(e, &e.pool[i]) {
+		isInconclusive := mayDropOwnProbe(e, &e.pool[i]) || sharesNATNetwork(e, &e.pool[i])
+		if got == telemetry.Silent && isInconclusive {
 			continue
 		}
 		if node != e.active && got != "" && reply != telemetry.Accepted {

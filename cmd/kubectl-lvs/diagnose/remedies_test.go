@@ -24,7 +24,7 @@ var remedies = map[string]string{
 	"forwarded packets vanish":          "kubectl get directors -o custom-columns=NODE:.metadata.name,INTERFACE:.status.interface,MAC:.status.mac",
 	"a server routes the VIP back":      suppressARP + " && ip address add 192.0.2.1/32 dev lo",
 	"NAT with a wrong gateway":          "ip route replace default via GATEWAY",
-	"NAT to a closed port":              "kubectl lvs drain -n shop --virtualserver web 192.0.2.9",
+	"NAT to a closed port":              "kubectl lvs why 192.0.2.1:80/TCP",
 	"a tunnel without an end":           "realserver run --vip 192.0.2.1 --tunnel --tunnel-from DIRECTORS",
 	"a secondary link is down":          "kubectl describe directors",
 	"kube-proxy refuses":                "kubectl -n shop describe service web",

@@ -81,6 +81,11 @@ func TestNetworkPolicyByAddress(t *testing.T) {
 }
 
 func TestOnlyConnectionsCountAsTests(t *testing.T) {
+	used := func(s *site) { s.probes["a"].Servers[0].OnLink.Completed = 1 }
+	nat := func(s *site) {
+		s.vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodNAT
+		s.probes["a"].Servers[0].Direct = telemetry.Accepted
+	}
 	marked := func(s *site) { s.ports["a"].Marked = true }
 	wantResults(t, []siteCase{
 		{"two directors", []change{withPod}, "ok", "192.0.2.1:80/TCP answers from b."},
@@ -89,6 +94,8 @@ func TestOnlyConnectionsCountAsTests(t *testing.T) {
 		{"its last hop", []change{oneNode}, "ok", "last hop untested"},
 		{"UDP", []change{overUDP}, "ok", "VIP on server untested"},
 		{"UDP to pods", []change{withPod, overUDP}, "ok", "last hop untested"},
+		{"UDP flows", []change{overUDP, used}, "ok", "return path untested"},
+		{"NAT on one network", []change{nat, silentThrough}, "ok", "no connection tested"},
 		{"a marked service", []change{marked}, "ok", "no connection tested"},
 		{"one routed attempt", []change{halfOpen(1, 0)}, "ok", "router recently completed 0 of 1"},
 		{"one local attempt", []change{halfOpen(0, 1)}, "ok", "return path untested"},
@@ -134,6 +141,20 @@ func TestTunnelIsNotBlamedOnTheFirewall(t *testing.T) {
 	wantResults(t, []siteCase{
 		{"works", []change{withPod, tunneled}, "ok", "answers from b."},
 		{"is blocked", []change{withPod, tunneled, silentThrough, blocked}, "TunnelBroken", "IPIP"},
+		{"leads to the only pod", []change{withPod, tunneled, silentThrough, blocked}, "TunnelBroken", "test again kubectl lvs why"},
 		{"delivers", []change{withPod, tunneled, silentThrough}, "HandshakesStall", "--trace"},
+	})
+}
+
+func TestDrainNeedsAnotherServer(t *testing.T) {
+	absent := func(s *site) {
+		s.probes["a"].Servers[0] = telemetry.ServerProbe{Address: s.ports["a"].Servers[0].Address, Absent: true}
+	}
+	second := func(s *site) {
+		s.ports["a"].Servers = append(s.ports["a"].Servers, telemetry.Server{Kind: telemetry.RealServer, Address: podAddress, Weight: 1})
+	}
+	wantResults(t, []siteCase{
+		{"one server", []change{absent}, "ServerUnreachable", "Then test again"},
+		{"two servers", []change{absent, second}, "ServerUnreachable", "kubectl lvs drain -n shop --virtualserver web 192.0.2.9"},
 	})
 }

@@ -39,8 +39,11 @@ func (e *evidence) returnPath() finding {
 		onLink = sum(onLink, probe.OnLink)
 		replies = replies || probe.VIP == telemetry.Accepted
 	}
-	return withoutLoss(e, routed, onLink, replies).
-		with(describeHandshakes("behind a router", routed)...).with(describeHandshakes("on the directors' network", onLink)...)
+	f := withoutLoss(e, routed, onLink, replies)
+	if f.status == OK && !e.target.IsTCP() {
+		return untested(OK, "a director cannot see whether %s replies arrive, and no loss is reported", e.target.Protocol)
+	}
+	return f.with(describeHandshakes("behind a router", routed)...).with(describeHandshakes("on the directors' network", onLink)...)
 }
 
 // withoutLoss states how much of the return path the handshakes and the probes' replies have tested.

@@ -74,5 +74,17 @@ func mayDropOwnProbe(e *evidence, standby *v1alpha1.Director) bool {
 	return passesFirewall(e, chain) && slices.ContainsFunc(addressesOf(standby, e.target.VIP), isServer)
 }
 
+// sharesNATNetwork reports whether a standby probes from the network of a server with NAT. Such a probe can
+// get no reply although clients do.
+func sharesNATNetwork(e *evidence, standby *v1alpha1.Director) bool {
+	hasServer := func(own netip.Prefix) bool {
+		isNeighbor := func(s telemetry.Server) bool { return own.Contains(s.Address.Addr()) }
+		return own.Contains(e.target.VIP) && slices.ContainsFunc(e.port.Servers, isNeighbor)
+	}
+	chain, _ := chainForStandby(e, standby.Name)
+	usesNAT := e.vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodNAT
+	return usesNAT && passesFirewall(e, chain) && slices.ContainsFunc(addressesOf(standby, e.target.VIP), hasServer)
+}
+
 // drops reports whether a chain was found by its rules, and is more than a suspect.
 func drops(chain *telemetry.Chain) bool { return chain != nil && !chain.Unreadable }

@@ -222,6 +222,20 @@ func (e *evidence) drain(server *telemetry.Server, f finding, remedy string) fin
 	return f.fix(sectionServer, remedy+". Until then, drain it", "kubectl lvs drain -n %s --virtualserver %s %s", e.vs.Namespace, e.vs.Name, server.Address.Addr())
 }
 
+// withoutLastDrain replaces the advice to drain the only destination, which kubectl lvs drain refuses.
+func withoutLastDrain(e *evidence, f finding) finding {
+	destinations := slices.DeleteFunc(slices.Clone(e.port.Servers), func(s telemetry.Server) bool { return s.Weight == 0 || s.Via.IsValid() })
+	hasSpare := slices.ContainsFunc(e.port.Servers, func(s telemetry.Server) bool { return cluster.IsSpare(e.vs, &s) })
+	if f.problem == nil || len(destinations) > 1 || hasSpare {
+		return f
+	}
+	if repair, _, drains := strings.Cut(f.problem.Remedy, ". Until then, drain"); drains {
+		f.problem.Remedy = repair + ". Then test again"
+		f.problem.Command = WhyCommand(e.target.String())
+	}
+	return f
+}
+
 func (e *evidence) vipMissing(server *telemetry.Server, f finding) finding {
 	if server.Pod != "" {
 		return f.fix(sectionServer, "Check the agent on the pod's node, which adds the VIP", "kubectl describe realservernodes")

@@ -47,7 +47,7 @@ func withoutFlow(e *evidence) outcome {
 		o.status, o.problem = diagnose.Unknown, answeredByOtherHost(e)
 		o.caveat = "The connection succeeded, but no director recognized it."
 	case request.Requests >= minRepeatedRequests && request.From == e.client, request.Requests > 0 && e.own != nil:
-		o.problem = notResolved(e, request)
+		o.problem = notResolved(e)
 	case e.own == nil:
 		o.status, o.problem = diagnose.Unknown, nothingArrived(e, len(others) > 0)
 		o.caveat = "If it tried during the trace, the fault lies before the nodes."

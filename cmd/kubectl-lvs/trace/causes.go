@@ -3,7 +3,6 @@ package trace
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -27,6 +26,7 @@ const (
 	filtersClients = "An anti-spoofing filter of the switch or hypervisor keeps the director from sending with the client's address."
 	filtersVIP     = "An anti-spoofing filter of the switch or hypervisor drops packets from the VIP."
 	wrongNeighbor  = "The client or its router has a stale or static ARP or NDP entry for the VIP, or another host's."
+	blocksTunnel   = "A firewall blocks the IPIP tunnel, which uses the IP protocols 4 and 41."
 	oneWayFirewall = "A stateful firewall or a router sees only one direction of the connection, and drops it."
 )
 
@@ -80,7 +80,12 @@ func nothingArrived(e *evidence, othersArrive bool) *Problem {
 	}
 }
 
-func notResolved(e *evidence, r telemetry.Resolution) *Problem {
+func notResolved(e *evidence) *Problem {
+	director, r := resolution(e)
+	if active := e.directors[0]; r.Replies == 0 && director != active {
+		return problem(diagnose.CauseNotResolved, "Wi-Fi, a VLAN or a switch's filter keeps the requests from the active director, "+active+".").
+			next("Find the interface of "+active+", and check its link", "kubectl get directors -o wide")
+	}
 	if r.Replies == 0 {
 		return problem(diagnose.CauseNotResolved, "No director announces the VIP on "+r.Interface+".").
 			next("Compare that interface with the directors'", "kubectl get directors -o wide")
@@ -122,11 +127,10 @@ func droppedOnDirector(r *route) *Problem {
 }
 
 func droppedByNetwork(r *route) *Problem {
-	isTunneled := slices.ContainsFunc(forwarded(r.director), func(p telemetry.Packets) bool { return p.Tunneled })
 	isFirstPacket := len(r.delivered()) == 0
 	return problem(diagnose.CauseDroppedByNetwork).
-		also(isTunneled, "A firewall between the nodes blocks the tunnel, which uses the IP protocols 4 and 41.").
-		also(!isTunneled && isFirstPacket, filtersClients).
+		also(r.isTunneled(), blocksTunnel).
+		also(!r.isTunneled() && isFirstPacket, filtersClients).
 		also(!isFirstPacket, "A stateful filter of the hypervisor drops the director's packets, because replies bypass the director.").
 		next("Let the network pass these packets from "+r.director.node+", and trace again", "%s", r.command())
 }
@@ -157,7 +161,8 @@ func noAnswer(r *route) *Problem {
 	}
 	p := problem(CauseServerSilent).
 		also(r.delivery == toHost, "The server lacks the VIP or the tunnel, or has no route to the client.").
-		also(r.delivery == toHost, filtersClients).
+		also(r.delivery == toHost && r.isTunneled(), blocksTunnel).
+		also(r.delivery == toHost && !r.isTunneled(), filtersClients).
 		also(r.delivery == toHost, filtersVIP).
 		also(r.usesNAT(), "The server's route to the client does not use the pool's gateway.").
 		also(r.delivery == toNode, "The server routes its replies elsewhere, such as into a VPN or through a second interface.").

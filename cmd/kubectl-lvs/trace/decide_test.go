@@ -77,6 +77,10 @@ var broken = []decision{
 	row("ARP inspection", "", "failed NotResolved: into a director", "answers 3 of 3", timedOut, requests("192.0.2.10", 3)),
 	row("ARP inspection before a router", "", "failed NotResolved: into a director", "", timedOut, routed, requests("192.0.2.254", 3)),
 	row("a stranger's ARP", "", "failed NothingArrived: into a director", "", timedOut, routed, requests("192.0.2.77", 1)),
+	row("requests reach only the standby", "", "failed NotResolved: into a director", "Wi-Fi", timedOut, func(e *evidence) {
+		e.traces["lb2"].Resolutions = []telemetry.Resolution{{From: e.client, Requests: 3}}
+	}),
+	row("a host behind a blocked tunnel", arrived+"lb1 SYN out eth0 via=host tunnel;", "failed ServerSilent: into the client", "IPIP", timedOut),
 	row("a stale ARP entry", "lb1 SYN in eth0 otherhost;", "failed NothingArrived: into a director", "ip neighbor", timedOut, routed),
 	row("a duplicate address", "", "failed AnsweredByOtherHost: into a director", "", connected),
 	row("an input firewall", arrived, "failed DroppedOnDirector: out of lb1", "firewall of lb1", timedOut),

@@ -130,6 +130,10 @@ func (r *route) seesServer() bool {
 	return r.delivery == toNode && r.e.routesToPods(r.last.node) && !r.isReset()
 }
 
+func (r *route) isTunneled() bool {
+	return slices.ContainsFunc(forwarded(r.director), func(p telemetry.Packets) bool { return p.Tunneled })
+}
+
 func (r *route) isReset() bool { return len(r.replies().of(telemetry.Reset)) > 0 }
 
 // isHidden reports whether the director may have passed the flow on unseen.
