@@ -16,6 +16,7 @@ import (
 // +kubebuilder:validation:XValidation:rule="!has(self.port) || self.type != 'ICMP'",message="port cannot be set for type ICMP"
 // +kubebuilder:validation:XValidation:rule="!has(self.target) || self.target != 'VirtualAddress' || self.type == 'TCP' && !has(self.port) && !has(self.tls)",message="target VirtualAddress requires type TCP, without port or tls"
 // +kubebuilder:validation:XValidation:rule="!has(self.http) || !has(self.http.endpoint) || has(self.port)",message="http.endpoint requires port"
+// +kubebuilder:validation:XValidation:rule="self.type != 'VIP' || has(self.port) && !has(self.target)",message="type VIP requires port, without target"
 type HealthCheck struct {
 	// name identifies the check within the VirtualServer. Defaults to "default".
 	// +kubebuilder:default=default
@@ -29,7 +30,8 @@ type HealthCheck struct {
 	// TCP_CHECK). HTTP requests a page (HTTP_GET, or SSL_GET with tls). GRPC calls the gRPC health
 	// service. SMTP greets a mail server (SMTP_CHECK). DNS queries a name server (DNS_CHECK). UDP
 	// sends a datagram (UDP_CHECK). ICMP sends an echo request (PING_CHECK). APIServer requests /readyz from
-	// this cluster's API server on a selected node, if the DirectorPool allows that.
+	// this cluster's API server on a selected node, if the DirectorPool allows that. VIP is like TCP with
+	// the target VirtualAddress, but probes only port, which must be among the VirtualServer's TCP ports.
 	// +kubebuilder:default=TCP
 	// +optional
 	Type HealthCheckType `json:"type,omitempty"`
@@ -44,7 +46,8 @@ type HealthCheck struct {
 	// target is the address that a TCP check connects to. RealServer, the default, uses the real
 	// server's own address. VirtualAddress connects to the VIP by direct routing, which also
 	// detects a server that lacks the VIP or does not listen on it. Directors, and real servers
-	// that do not use direct routing, are always probed at their own address.
+	// that do not use direct routing, are always probed at their own address. For one port, or with
+	// a port range, use the type VIP.
 	// +optional
 	Target HealthCheckTarget `json:"target,omitempty"`
 
@@ -134,7 +137,7 @@ type HealthCheck struct {
 
 // HealthCheckType is a kind of health check.
 //
-// +kubebuilder:validation:Enum=TCP;HTTP;GRPC;SMTP;DNS;UDP;ICMP;APIServer
+// +kubebuilder:validation:Enum=TCP;HTTP;GRPC;SMTP;DNS;UDP;ICMP;APIServer;VIP
 type HealthCheckType string
 
 // Values of HealthCheckType.
@@ -155,6 +158,9 @@ const (
 	HealthCheckICMP HealthCheckType = "ICMP"
 	// HealthCheckAPIServer requests /readyz from an API server of this cluster.
 	HealthCheckAPIServer HealthCheckType = "APIServer"
+	// HealthCheckVIP connects to one port of the VIP on each real server. It is a type because version 0.6
+	// rejects unknown types, but would probe the wrong address or port for a target with a port.
+	HealthCheckVIP HealthCheckType = "VIP"
 )
 
 // HealthCheckTarget selects the address that a check connects to.

@@ -667,7 +667,8 @@ spec:
                         target is the address that a TCP check connects to. RealServer, the default, uses the real
                         server's own address. VirtualAddress connects to the VIP by direct routing, which also
                         detects a server that lacks the VIP or does not listen on it. Directors, and real servers
-                        that do not use direct routing, are always probed at their own address.
+                        that do not use direct routing, are always probed at their own address. For one port, or with
+                        a port range, use the type VIP.
                       enum:
                       - RealServer
                       - VirtualAddress
@@ -714,7 +715,8 @@ spec:
                         TCP_CHECK). HTTP requests a page (HTTP_GET, or SSL_GET with tls). GRPC calls the gRPC health
                         service. SMTP greets a mail server (SMTP_CHECK). DNS queries a name server (DNS_CHECK). UDP
                         sends a datagram (UDP_CHECK). ICMP sends an echo request (PING_CHECK). APIServer requests /readyz from
-                        this cluster's API server on a selected node, if the DirectorPool allows that.
+                        this cluster's API server on a selected node, if the DirectorPool allows that. VIP is like TCP with
+                        the target VirtualAddress, but probes only port, which must be among the VirtualServer's TCP ports.
                       enum:
                       - TCP
                       - HTTP
@@ -724,6 +726,7 @@ spec:
                       - UDP
                       - ICMP
                       - APIServer
+                      - VIP
                       type: string
                     udp:
                       description: |-
@@ -779,6 +782,8 @@ spec:
                       || self.type == ''TCP'' && !has(self.port) && !has(self.tls)'
                   - message: http.endpoint requires port
                     rule: '!has(self.http) || !has(self.http.endpoint) || has(self.port)'
+                  - message: type VIP requires port, without target
+                    rule: self.type != 'VIP' || has(self.port) && !has(self.target)
                 maxItems: 8
                 type: array
                 x-kubernetes-list-map-keys:

@@ -44,7 +44,7 @@ func Parse(check *v1alpha1.HealthCheck) (Type, Params, error) {
 	if kind == "" {
 		kind = TCP
 	}
-	if kind == APIServer {
+	if kind == APIServer || kind == VIP {
 		return kind, Params{}, nil
 	}
 	parse := parsers[kind]

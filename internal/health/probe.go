@@ -30,7 +30,7 @@ const (
 	RemoteNode Type = "RemoteNode"
 	// APIServer has no standard Checker, because it needs the process's credentials.
 	APIServer Type = "APIServer"
-	// VIP is a TCP check with the target VirtualAddress. It connects to the VIP on one real server,
+	// VIP also stands for a TCP check with the target VirtualAddress. It connects to the VIP on one real server,
 	// with the frames that direct routing sends. Target.Addr is the VIP, and Target.Server the real
 	// server.
 	VIP Type = "VIP"

@@ -9,7 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/adminstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 	"github.com/lvs-operator/lvs-operator/internal/plan/endpointslice"
@@ -231,10 +230,10 @@ func (r *resolver) checkReachable(addr netip.Addr, method forwarding.Method) *ad
 }
 
 // canProbeVIP reports whether the director can connect to the VIP on the candidate as a client
-// would: over TCP, by direct routing on the announcement interface. Another director would schedule
+// would: by direct routing on the announcement interface. Another director would schedule
 // the probe like a client's connection.
-func (r *resolver) canProbeVIP(c *candidate, p parsed.Port) bool {
-	if !c.method.KeepsVIP || !c.method.Adjacent || p.Protocol != netstate.TCP || p.End != 0 || r.isDirector(c.addr) {
+func (r *resolver) canProbeVIP(c *candidate) bool {
+	if !c.method.KeepsVIP || !c.method.Adjacent || r.isDirector(c.addr) {
 		return false
 	}
 	reach := r.reach(c.addr)

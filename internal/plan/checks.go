@@ -140,7 +140,7 @@ func (c *candidate) belongsToService(target health.Target) bool {
 
 func (r *resolver) requestedChecks(vs *parsed.VirtualServer, c *candidate, key netstate.DestinationKey, ports []parsed.Port) []Check {
 	if !ports[0].Fixed {
-		return checksOf(vs.Checks, key, r.canProbeVIP(c, ports[0]))
+		return checksOf(vs.Checks, key, ports[0].Protocol, r.canProbeVIP(c))
 	}
 	var checks []Check
 	for i, check := range vs.Checks {
@@ -150,7 +150,7 @@ func (r *resolver) requestedChecks(vs *parsed.VirtualServer, c *candidate, key n
 		}
 		for _, p := range probed {
 			key.Service.Port, key.Port = p.Number, p.Number
-			checks = append(checks, checksOf(vs.Checks[i:i+1], key, r.canProbeVIP(c, p))...)
+			checks = append(checks, checksOf(vs.Checks[i:i+1], key, p.Protocol, r.canProbeVIP(c))...)
 		}
 	}
 	return slices.Compact(checks)
@@ -158,18 +158,19 @@ func (r *resolver) requestedChecks(vs *parsed.VirtualServer, c *candidate, key n
 
 // checksOf returns the health checks of a destination. Unless direct is set, a check of type VIP
 // falls back to a TCP check of the server's own address.
-func checksOf(checks []parsed.Check, key netstate.DestinationKey, direct bool) []Check {
+func checksOf(checks []parsed.Check, key netstate.DestinationKey, protocol netstate.Protocol, direct bool) []Check {
 	result := make([]Check, 0, len(checks))
 	for _, check := range checks {
 		target := health.Target{Type: check.Type, Addr: key.Addr, Port: cmp.Or(check.Port, key.Port), Params: check.Question}
 		if check.Type.Portless() {
 			target.Port = 0
 		}
+		probesTCPPort := check.Port != 0 || protocol == netstate.TCP
 		switch {
-		case check.Type == health.VIP && direct:
+		case check.Type == health.VIP && direct && probesTCPPort:
 			target.Addr = key.Service.Key.Addr
-			target.Port = key.Service.Port
-			target.Server = netip.AddrPortFrom(key.Addr, key.Port)
+			target.Port = cmp.Or(check.Port, key.Service.Port)
+			target.Server = netip.AddrPortFrom(key.Addr, cmp.Or(check.Port, key.Port))
 		case check.Type == health.VIP:
 			target.Type = health.TCP
 		case check.Endpoint.IsValid():

@@ -71,6 +71,11 @@ func probeRules() []rule {
 			rejects: patches(check, "target: VirtualAddress, port: 80", "target: VirtualAddress, tls: {}", "target: VirtualAddress, type: HTTP"),
 		},
 		{
+			at: checks, message: "type VIP requires port, without target",
+			accepts: patches(check, "type: VIP, port: 80"),
+			rejects: patches(check, "type: VIP", "type: VIP, port: 80, target: RealServer"),
+		},
+		{
 			at: checks, message: "port cannot be set for type ICMP",
 			accepts: patches(check, "type: ICMP"), rejects: patches(check, "type: ICMP, port: 80"),
 		},

@@ -40,12 +40,20 @@ func readChecks(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 		if check.Port == 0 && !check.Type.Portless() && vs.HasRanges() {
 			return fmt.Errorf("health check %q requires a port, because the VirtualServer has a port range", check.Name)
 		}
+		// Other ports of the VIP may belong to another namespace.
+		if check.Type == health.VIP && check.Port != 0 && !vs.hasTCPPort(check.Port) {
+			return fmt.Errorf("health check %q has the type VIP, so its port must be among the VirtualServer's TCP ports", check.Name)
+		}
 		vs.Checks = append(vs.Checks, check)
 	}
 	if check, found := sortAndFindDuplicate(vs.Checks, func(a, b Check) int { return cmp.Compare(a.Name, b.Name) }); found {
 		return fmt.Errorf("two health checks are named %q", check.Name)
 	}
 	return nil
+}
+
+func (vs *VirtualServer) hasTCPPort(number uint16) bool {
+	return slices.ContainsFunc(vs.Ports, func(p Port) bool { return p.Range().Contains(netstate.TCP, number) })
 }
 
 func readCheck(h *v1alpha1.HealthCheck) (Check, error) {
