@@ -66,9 +66,9 @@ func TestImportApplies(t *testing.T) {
 // TestImportWithFlagsApplies applies a VRRP-only configuration that only flags complete.
 func TestImportWithFlagsApplies(t *testing.T) {
 	const config = "vrrp_instance a {\nstate MASTER\nvirtual_ipaddress { 192.0.2.9 }\n}\n"
-	for _, port := range []int32{0, 80} {
+	for _, check := range []model.FloatingCheck{{}, {Port: 80}, {Port: 80, OnVIP: true}} {
 		options := importertest.Options(fstest.MapFS{"f": {Data: []byte(config)}})
-		options.Checks = []model.FloatingCheck{{Port: port}}
+		options.Checks = []model.FloatingCheck{check}
 		options.Hosts = []model.Host{
 			{Addr: netip.MustParseAddr("192.0.2.1"), File: "f"}, {Addr: netip.MustParseAddr("192.0.2.2"), Priority: 255},
 		}
@@ -79,7 +79,7 @@ func TestImportWithFlagsApplies(t *testing.T) {
 		}
 		manifest, err := result.Output()
 		if err := errors.Join(err, importertest.Apply(t.Context(), server.Client, manifest, client.DryRunAll)); err != nil {
-			t.Errorf("with port %d: %v", port, err)
+			t.Errorf("with the check %s: %v", check, err)
 		}
 	}
 }

@@ -40,13 +40,16 @@ else. Standard error lists those places, and everything that is left out, by fil
 A VRRP address without a virtual server becomes a floating address. Its VirtualServer is
 commented out until the files, --vrrp-host and --vrrp-check give its hosts and a health check.
 
+After errors, the last line is the command to run next, with placeholders for the missing facts.
+An error about a setting without an equivalent names the value of --accept that makes it a warning.
+
 VirtualServers go into the namespace "default" unless you set --namespace.
 
 Exit status: 0 no errors; 1 the output needs manual work; 2 there is no output.`
 
 const importExample = `  kubectl lvs import lb1/keepalived.conf lb2/keepalived.conf -o values
   kubectl lvs import lb1/keepalived.conf lb2/keepalived.conf -o virtualservers > lvs.yaml
-  kubectl lvs import keepalived.conf --vrrp-host 192.0.2.11=150,192.0.2.12=100 --vrrp-check 80
+  kubectl lvs import keepalived.conf --vrrp-host 192.0.2.11=150,192.0.2.12=100 --vrrp-check vip:80
   kubectl lvs import ldirectord.cf --fwmark 1=192.0.2.1:21,1=192.0.2.1:50000-50100
   ssh lb1 ipvsadm -S -n | kubectl lvs import -
   kubectl get ipaddresspools,l2advertisements,bgpadvertisements,bgppeers.metallb.io,bfdprofiles,communities -A -o yaml |
@@ -57,8 +60,8 @@ var importFormats = []string{string(importer.FormatValues), string(importer.Form
 
 // importFlags are the flags that need parsing.
 type importFlags struct {
-	format                       string
-	marks, hosts, checks, ranges []string
+	format                                    string
+	marks, hosts, checks, ranges, podNetworks []string
 }
 
 func (s *session) importCommand() *cobra.Command {
@@ -75,7 +78,7 @@ func (s *session) importCommand() *cobra.Command {
 				return err
 			}
 			options.Namespace, options.Stdin = *s.config.Namespace, cmd.InOrStdin()
-			return s.runImport(cmd.Context(), files, options)
+			return s.runImport(cmd.Context(), importCall{files: files, flags: givenFlags(cmd)}, options)
 		},
 	}
 	flags := cmd.Flags()
@@ -87,9 +90,12 @@ func (s *session) importCommand() *cobra.Command {
 		"Hosts for which to evaluate keepalived's @ conditions (default: all that they name)")
 	flags.StringSliceVar(&raw.hosts, "vrrp-host", nil, "Hosts of a floating address, as ADDRESS=FILE or ADDRESS=PRIORITY[@INSTANCE]")
 	flags.StringSliceVar(&raw.checks, "vrrp-check", nil,
-		"TCP port to check, or icmp, for floating addresses without a usable script; ADDRESS=PORT replaces all scripts of that address")
+		"Check for floating addresses without a usable script: vip:PORT, PORT of the hosts' own addresses, or icmp; "+
+			"ADDRESS=CHECK replaces all scripts of that address")
 	flags.StringSliceVar(&raw.ranges, "range", nil,
 		"Addresses for kube-vip's Services besides those of its ConfigMap, as a CIDR or FIRST-LAST")
+	flags.StringSliceVar(&raw.podNetworks, "pod-network", nil, "The cluster's pod networks, for kube-vip's egress, as CIDRs")
+	flags.StringSliceVar(&options.Accepted, "accept", nil, "Errors to turn into warnings, by the names that they give, such as notify")
 	return cmd
 }
 
@@ -110,6 +116,9 @@ func (f importFlags) parse(files []string, options *importer.Options) (err error
 	if options.Checks, err = parseEach("--vrrp-check", f.checks, model.ParseCheck); err != nil {
 		return err
 	}
+	if options.PodNetworks, err = parseEach("--pod-network", f.podNetworks, kubevip.ParseRange); err != nil {
+		return err
+	}
 	options.Ranges, err = parseEach("--range", f.ranges, kubevip.ParseRange)
 	return err
 }
@@ -127,9 +136,9 @@ func parseEach[T any](flag string, texts []string, parse func(string) (T, error)
 
 // runImport returns as soon as ctx ends. Reading, converting and writing to a pipe cannot be canceled,
 // so they run in a goroutine that ends with the process.
-func (s *session) runImport(ctx context.Context, files []string, options importer.Options) error {
+func (s *session) runImport(ctx context.Context, call importCall, options importer.Options) error {
 	done := make(chan error, 1)
-	go func() { done <- s.writeImport(files, options) }()
+	go func() { done <- s.writeImport(call, options) }()
 	select {
 	case <-ctx.Done():
 		// A message could block on the same pipe.
@@ -139,8 +148,8 @@ func (s *session) runImport(ctx context.Context, files []string, options importe
 	}
 }
 
-func (s *session) writeImport(files []string, options importer.Options) error {
-	result, err := importer.Import(files, options)
+func (s *session) writeImport(call importCall, options importer.Options) error {
+	result, err := importer.Import(call.files, options)
 	if err != nil {
 		return err
 	}
@@ -155,8 +164,12 @@ func (s *session) writeImport(files []string, options importer.Options) error {
 		printLine(s.stderr, "%s", line)
 	}
 	failures := result.Report.Count(source.Error)
+	remedies, _ := result.Report.Remedies()
 	switch {
 	case len(output) > 0:
+	case len(remedies) > 0:
+		call.printRetry(s.stderr, "There is no output.", result.Report)
+		return exitUnknown
 	case result.Pool != nil && result.Format == importer.FormatVirtualServers:
 		return errors.New("the input has no virtual server; --output values prints all that it has")
 	case failures > 0:
@@ -164,23 +177,10 @@ func (s *session) writeImport(files []string, options importer.Options) error {
 	default:
 		return errors.New("the input has no virtual server or address pool that can be imported")
 	}
-	printLine(s.stderr, "VirtualServers: %d, errors: %d, warnings: %d. %s",
-		len(result.VirtualServers), failures, result.Report.Count(source.Warning), nextStep(result))
 	if failures > 0 {
+		call.printRetry(s.stderr, importCounts(result)+" The output is incomplete.", result.Report)
 		return exitNegative
 	}
+	printLine(s.stderr, "%s %s", importCounts(result), nextStep(result))
 	return nil
-}
-
-// nextStep names what the chosen format leaves to do.
-func nextStep(result importer.Result) string {
-	switch {
-	case result.Format == importer.FormatVirtualServers:
-		return "They need the chart values of --output values."
-	case result.Format == importer.FormatManifest:
-		return fmt.Sprintf("If the chart creates DirectorPool %s, do not apply this output: use --output values.", result.Pool.Name)
-	case len(result.VirtualServers)+len(result.Drafts) > 0:
-		return "Merge the output into your values file, then apply that of --output virtualservers."
-	}
-	return "Merge the output into your values file."
 }

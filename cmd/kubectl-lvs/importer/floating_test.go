@@ -27,7 +27,7 @@ func TestFloating(t *testing.T) {
 	const (
 		track  = "track_script { s }"
 		both   = "10.0.0.1=90 10.0.0.2=80"
-		ranked = `\n  - address: 10.0.0.1\s+weight: 90\s+- address: 10.0.0.2\s+weight: 80\n$`
+		ranked = `\n  - address: 10.0.0.1\s+port: 0\s+weight: 90\s+- address: 10.0.0.2\s+port: 0\s+weight: 80\n$`
 		group  = "vrrp_instance j { track_script { s } }\nvrrp_sync_group g { group { i\nj } }"
 	)
 	high, low := vrrpHost(90, portTest, track), vrrpHost(80, portTest, track)
@@ -42,7 +42,7 @@ func TestFloating(t *testing.T) {
 		{"no hosts", high, low, "", 1, `--vrrp-host.*#   - address: ADDRESS`},
 		{"one host", high, "", "10.0.0.1=90", 1, `#   - address: ADDRESS`},
 		{"own address", vrrpHost(90, "curl 10.0.0.1", track) + vrrpHost(80, "curl 10.0.0.2", track), "", both, 0, ranked},
-		{"other address", vrrpHost(90, "curl 10.0.0.9", track), "", both, 1, `its own host.*port: PORT`},
+		{"other address", vrrpHost(90, "curl 10.0.0.7", track), "", both, 1, `its own host.*port: PORT`},
 		{"other script", vrrpHost(90, "pgrep nginx", track), "", both, 1, `a:5: error: track_script "s".*--vrrp-check PORT.*port: PORT`},
 		{"reversed", vrrpHost(90, portTest, "track_script { s weight 0 reverse }"), "", both, 1, `port: PORT`},
 		{"process too", vrrpHost(90, portTest, track, "track_process { p }"), "", both, 1, `error: track_process.*` + ranked},
@@ -115,10 +115,10 @@ func TestFloatingWithFlags(t *testing.T) {
 		"opposite instances": {
 			plain + second, "10.0.0.2=95@j 10.0.0.1=a 10.0.0.2=80 check:80", 0,
 			`on 10.0.0.1, 10.0.0.2, and run .realserver run --vip 10.0.0.8 --vip 10.0.0.9 --forward-local-clients.*` +
-				`0.2\s+weight: 95.*0.2\s+weight: 80`,
+				`0.2\s+port: 0\s+weight: 95.*0.2\s+port: 0\s+weight: 80`,
 		},
-		"equal, with MASTER": {at(1, "state MASTER") + at(2), "", 0, `failback: Disabled.*10.0.0.1\s+weight: 91.*weight: 90`},
-		"equal, all BACKUP":  {at(1) + at(2), "", 0, `failback: Disabled.*10.0.0.2\s+weight: 91.*weight: 90`},
+		"equal, with MASTER": {at(1, "state MASTER") + at(2), "", 0, `failback: Disabled.*10.0.0.1\s+port: 0\s+weight: 91.*weight: 90`},
+		"equal, all BACKUP":  {at(1) + at(2), "", 0, `failback: Disabled.*10.0.0.2\s+port: 0\s+weight: 91.*weight: 90`},
 		"API server's port":  {vrrpHost(90, "curl -k https://localhost:6443/readyz", track), both, 0, api},
 		"API server script":  {vrrpHost(90, "/etc/keepalived/check_apiserver.sh", track), both, 1, api},
 		"API server by flag": {plain, both + "check:6443", 0, api},
@@ -143,6 +143,7 @@ func TestNoAdviceToStopKeepalivedBesideDraft(t *testing.T) {
 
 func FuzzParseCheck(f *testing.F) {
 	f.Add("80")
+	f.Add("10.0.0.9=vip:80")
 	f.Add("2001:db8::1=icmp")
 	f.Fuzz(func(t *testing.T, text string) {
 		if check, err := model.ParseCheck(text); err == nil && must(model.ParseCheck(check.String())) != check {

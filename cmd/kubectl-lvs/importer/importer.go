@@ -37,6 +37,10 @@ type Options struct {
 	ConfigIDs []string
 	// Ranges are further addresses for kube-vip's Services.
 	Ranges []v1alpha1.AddressRange
+	// PodNetworks are the cluster's pod networks, for kube-vip's egress.
+	PodNetworks []v1alpha1.AddressRange
+	// Accepted names the errors that become warnings.
+	Accepted []string
 	// Format defaults to FormatValues if all input is kube-vip's, and otherwise to FormatManifest.
 	Format Format
 	// FS holds the files. Stdin is the file "-".
@@ -71,7 +75,11 @@ func Import(names []string, options Options) (Result, error) {
 	if kubeVIP == nil && len(options.Ranges) > 0 {
 		return Result{}, errors.New("--range applies to kube-vip, which the input does not contain")
 	}
+	if kubeVIP == nil && len(options.PodNetworks) > 0 {
+		return Result{}, errors.New("--pod-network applies to kube-vip, which the input does not contain")
+	}
 	objects, err := model.Build(r.configs, options.Options, r.report)
+	r.accept()
 	result := Result{Objects: objects, Report: r.report, Format: cmp.Or(options.Format, FormatManifest)}
 	if result.Pool == nil {
 		return result, err
@@ -90,10 +98,23 @@ func Import(names []string, options Options) (Result, error) {
 	return result, nil
 }
 
+// accept turns the accepted errors into warnings.
+func (r *reader) accept() {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(r.Accepted))) {
+		if found := r.report.Accept(name); !found && len(r.configs) > 0 {
+			r.report.Warnf(r.configs[0].Pos, "--accept %.60s has no effect: no error names it", name)
+		}
+	}
+}
+
 // readObjects converts the Kubernetes objects. It returns kube-vip's configuration, if there is one.
 func (r *reader) readObjects() *model.Config {
 	metalLB, others := metallb.Read(r.objects, r.report)
-	kubeVIP, others := kubevip.Read(others, r.Ranges, r.report)
+	options := kubevip.Options{Ranges: r.Ranges, PodNetworks: r.PodNetworks}
+	if metalLB != nil {
+		options.MetalLB = metalLB.Pool.Allow
+	}
+	kubeVIP, others := kubevip.Read(others, options, r.report)
 	for _, o := range others {
 		manifest.ReportOther(o, r.report)
 	}
@@ -125,7 +146,7 @@ var (
 func (r *reader) read(name string) (err error) {
 	var file source.File
 	if name == "-" {
-		file, err = r.loader.Read("stdin", r.Stdin)
+		file, err = r.loader.Read(source.Stdin, r.Stdin)
 	} else {
 		file, err = r.loader.Load(name)
 	}

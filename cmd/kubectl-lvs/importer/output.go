@@ -54,8 +54,8 @@ func (r Result) appendVirtualServers(out []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		// The Go type cannot omit the default of realServers[].port, which is a list key.
-		document := "---\n" + strings.ReplaceAll(string(data), "\n    port: 0\n", "\n")
+		// Defaults of list keys stay, such as realServers[].port: Argo CD needs them for server-side apply.
+		document := "---\n" + string(data)
 		if i >= len(r.VirtualServers) {
 			document = commentOut(document)
 		}
@@ -96,13 +96,21 @@ func (r Result) Messages() (lines []string) {
 			}
 		}
 		for _, d := range first {
-			if others := positions[d.Message][1:]; len(others) > 0 {
-				d.Message += " (also " + abbreviate(others) + ")"
-			}
-			lines = append(lines, d.String())
+			lines = append(lines, r.message(d, positions[d.Message][1:]))
 		}
 	}
 	return lines
+}
+
+func (r Result) message(d source.Diagnostic, otherPositions []string) string {
+	line := d.String()
+	if name := r.Report.AcceptedBy(d); name != "" {
+		line += "; to continue anyway, add --accept " + name
+	}
+	if len(otherPositions) > 0 {
+		line += " (also " + abbreviate(otherPositions) + ")"
+	}
+	return line
 }
 
 func abbreviate(positions []string) string {

@@ -117,7 +117,8 @@ func (r Result) reportChartValues(services, kubeVIP source.Pos) {
 		return
 	}
 	if v.ControlPlane.Address != "" {
-		r.Report.Errorf(r.Chart.ControlPlanePos, "a manifest cannot hold the API server's VIP; use --output values")
+		r.Report.Needf(r.Chart.ControlPlanePos, source.Flag{Name: "output", Value: string(FormatValues)},
+			"a manifest cannot hold the API server's VIP; use --output values")
 	}
 	if v.Services.Enabled {
 		classes := ""

@@ -137,7 +137,7 @@ func (r *reader) parse(at source.Pos, words []string) (rule, error) {
 		case o.unsupported == "":
 			parsed[o.name] = value
 		case value != "0" && value != "ipip": // These are the defaults.
-			r.Errorf(at, "%s is not imported: %s", o.name, o.unsupported)
+			r.Acceptablef(at, strings.TrimLeft(cmp.Or(o.long, o.name), "-"), "%s is not imported: %s", o.name, o.unsupported)
 		}
 	}
 	return parsed, nil

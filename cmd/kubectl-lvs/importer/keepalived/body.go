@@ -47,7 +47,7 @@ func readExpression(n *node) (expression string) {
 	for _, child := range n.all("regex_options") {
 		for _, option := range child.allArgs() {
 			if flag := regexFlags[option]; flag == "" {
-				child.errorf("the option %.40q is not imported: RE2 lacks it", option)
+				child.acceptablef("regex_options", "the option %.40q is not imported: RE2 lacks it", option)
 			} else if !strings.Contains(expression, flag) {
 				expression = flag + expression
 			}

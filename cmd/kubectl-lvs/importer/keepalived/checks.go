@@ -75,7 +75,9 @@ func (o checkOptions) check(n *node, kind v1alpha1.HealthCheckType) model.Check 
 // probes reports whether a check connects to its real server, and skips it otherwise.
 func (o checkOptions) probes(n *node, server netip.Addr) bool {
 	if addr, _ := netip.ParseAddr(o.address); o.address != "" && addr != server {
-		n.skipf("connect_ip is not the real server; only `healthChecks[].http.endpoint` can probe another host")
+		n.acceptablef("connect_ip", "%s is not imported: connect_ip is not the real server; "+
+			"only `healthChecks[].http.endpoint` can probe another host", n.name)
+		n.skip()
 		return false
 	}
 	return true

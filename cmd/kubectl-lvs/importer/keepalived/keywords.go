@@ -43,6 +43,19 @@ type keyword struct {
 	text string
 }
 
+// notifies reports whether the keywords name scripts that run when an instance or a server changes its state.
+func (k *keyword) notifies() bool {
+	return strings.HasPrefix(k.names, "notify") || strings.HasPrefix(k.names, "quorum_up")
+}
+
+// subject names a keyword in messages. Notification scripts share one, because equal messages are printed once.
+func (k *keyword) subject(name string) string {
+	if k.notifies() {
+		return "the notification script"
+	}
+	return name
+}
+
 // imported is the severity of keywords that have an equivalent.
 const imported source.Severity = ""
 

@@ -77,7 +77,7 @@ func TestKeywords(t *testing.T) {
 					t.Fatal(err)
 				}
 				got := fmt.Sprint(report.Sorted())
-				reported := strings.Contains(got, fmt.Sprintf("%s: %s is not imported: %s", k.severity, name, k.text))
+				reported := strings.Contains(got, fmt.Sprintf("%s: %s is not imported: %s", k.severity, k.subject(name), k.text))
 				if reported == (k.severity == imported) || strings.Contains(got, "has no effect here") || strings.Contains(got, `does not know "`) {
 					t.Errorf("%s after %q: want the severity %q, got %s", name, prefix, k.severity, got)
 				}

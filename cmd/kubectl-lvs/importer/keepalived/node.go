@@ -68,10 +68,20 @@ func (n *node) allArgs() []string {
 func (n *node) warnf(format string, args ...any)  { n.report.Warnf(n.pos, format, args...) }
 func (n *node) errorf(format string, args ...any) { n.report.Errorf(n.pos, format, args...) }
 
+func (n *node) acceptablef(name, format string, args ...any) {
+	n.report.Acceptablef(n.pos, name, format, args...)
+}
+
 // skipf reports that a whole block is left out.
 func (n *node) skipf(format string, args ...any) {
 	n.errorf("%s is not imported: %s", n.name, fmt.Sprintf(format, args...))
-	n.children, n.args = nil, nil
+	n.skip()
+}
+
+// skip prevents further reports about the contents of a block.
+func (n *node) skip() {
+	n.children = nil
+	n.args = nil
 }
 
 // ignore reports a block that has no effect in keepalived either.
@@ -159,7 +169,8 @@ func (n *node) number(i int, syntax *regexp.Regexp, low, high float64) (float64,
 		n.warnf("%s: %.40s is outside the range from %g to %.0f, and is ignored", n.name, text, low, high)
 		return 0, false
 	case strings.TrimSuffix(text, ".") != digits && syntax == leadingDecimal:
-		n.errorf("%s takes seconds without a unit: keepalived reads %.40q as microseconds, and the output uses %s s", n.name, text, digits)
+		n.acceptablef("units",
+			"%s takes seconds without a unit: keepalived reads %.40q as microseconds, and the output uses %s s", n.name, text, digits)
 	case digits != text:
 		n.warnf("%s: %.40q is read as %s", n.name, text, digits)
 	}
@@ -207,8 +218,10 @@ func (n *node) reportUnread() {
 			n.report.Notef(child.pos, "%s is not imported: as written, it has no effect", child.name)
 		case k.severity == imported:
 			child.warnf("%s has no effect here", child.name)
+		case k.notifies():
+			child.acceptablef("notify", "%s is not imported: %s", k.subject(child.name), k.text)
 		default:
-			n.report.Addf(child.pos, k.severity, "%s is not imported: %s", child.name, k.text)
+			n.report.Omitf(child.pos, k.severity, child.name, "%s is not imported: %s", child.name, k.text)
 		}
 	}
 }

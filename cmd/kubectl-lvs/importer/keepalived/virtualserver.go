@@ -66,7 +66,8 @@ func readProtocol(n *node) v1alpha1.Protocol {
 	if protocol, ok := model.ParseProtocol(n.text("protocol", "")); ok {
 		return protocol
 	}
-	n.errorf(`without a valid protocol, keepalived uses UDP, and so does the output; add "protocol TCP" or "protocol UDP"`)
+	n.acceptablef("default-protocol",
+		`without a valid protocol, keepalived uses UDP, and so does the output; add "protocol TCP" or "protocol UDP"`)
 	return v1alpha1.ProtocolUDP
 }
 
@@ -155,7 +156,8 @@ func readServers(n *node, s *model.Service) {
 	inherit := func(server *model.Server) {
 		server.Method = cmp.Or(server.Method, method)
 		if server.Method == "" {
-			n.errorf(`without a valid lb_kind, keepalived uses NAT, and so does the output; add "lb_kind NAT", or "lb_kind DR" if the real servers have the VIP`)
+			n.acceptablef("default-lb_kind",
+				`without a valid lb_kind, keepalived uses NAT, and so does the output; add "lb_kind NAT", or "lb_kind DR" if the real servers have the VIP`)
 			server.Method = v1alpha1.ForwardingMethodNAT
 		}
 	}
@@ -182,7 +184,7 @@ func readMethod(n *node, previous v1alpha1.ForwardingMethod) v1alpha1.Forwarding
 	switch method := v1alpha1.ForwardingMethod(n.arg(0)); method {
 	case v1alpha1.ForwardingMethodTUN:
 		if slices.ContainsFunc(n.allArgs()[1:], func(word string) bool { return word != "type" && word != "ipip" && word != "nocsum" }) {
-			n.errorf("the tunnel options are not imported: %s", model.OnlyIPIP)
+			n.acceptablef("tunnel-options", "the tunnel options are not imported: %s", model.OnlyIPIP)
 		}
 		return method
 	case v1alpha1.ForwardingMethodDR, v1alpha1.ForwardingMethodNAT:

@@ -43,7 +43,7 @@ func (r *reader) addBGP(s *settings) {
 			continue
 		}
 		if len(bgp.Peers) == maxPeers {
-			r.Errorf(s.at("bgp_peers"), "only the first %d peers are imported", maxPeers)
+			r.Acceptablef(s.at("bgp_peers"), "bgp-peers", "only the first %d peers are imported", maxPeers)
 			break
 		}
 		peer.Name = fmt.Sprintf("peer-%d", len(bgp.Peers)+1)
@@ -66,7 +66,8 @@ func (r *reader) addBGP(s *settings) {
 	case r.config.Pool.BGP == nil:
 		r.config.Pool.BGP = bgp
 	case !reflect.DeepEqual(r.config.Pool.BGP, bgp):
-		r.Errorf(s.pos, "these BGP settings are not imported: they differ from the first kube-vip's; add the peers with a nodeSelector")
+		r.Acceptablef(s.pos, "bgp-peers",
+			"these BGP settings are not imported: they differ from the first kube-vip's; add the peers with a nodeSelector")
 	}
 }
 

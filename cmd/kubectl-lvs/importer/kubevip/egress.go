@@ -16,6 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/manifest"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/model"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
 	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
 
@@ -40,7 +41,8 @@ func (r *reader) readEgress(o manifest.Object, namespace string, addresses []net
 		return nil
 	}
 	if given["kube-vip.io/egress-destination-ports"] != "" {
-		r.Errorf(o.Pos, "kube-vip.io/egress-destination-ports is not imported: egress applies to all ports; list the servers in destinations")
+		r.Acceptablef(o.Pos, "egress-destination-ports",
+			"kube-vip.io/egress-destination-ports is not imported: egress applies to all ports; list the servers in destinations")
 	}
 	if given["kube-vip.io/egress-ipv6"] == "true" && slices.ContainsFunc(addresses, netip.Addr.Is4) {
 		r.Warnf(o.Pos, "egress will also apply to IPv4; to prevent that, add 0.0.0.0/0 to except")
@@ -89,18 +91,20 @@ func parseNetworks(list string) (networks []v1alpha1.AddressRange, _ error) {
 
 // requirePodNetwork imports the pod networks. Without the variable, kube-vip reads them from the cluster.
 func (r *reader) requirePodNetwork(service manifest.Object, vip netip.Addr) {
-	var networks []v1alpha1.AddressRange
-	if r.services != nil {
+	networks := r.options.PodNetworks
+	flag := source.Flag{Name: "pod-network", Value: "CIDR"}
+	if r.services != nil && len(networks) == 0 {
 		var err error
 		if networks, err = parseNetworks(r.services.text(podCIDRVariable)); err != nil {
-			r.Errorf(r.services.at(podCIDRVariable), "%s is not imported: %v", podCIDRVariable, err)
+			r.Needf(r.services.at(podCIDRVariable), flag, "%s is not imported: %v", podCIDRVariable, err)
 		}
 	}
 	if len(networks) > 0 {
 		r.config.Pool.Egress = &v1alpha1.PoolEgress{PodNetworks: networks}
 	}
 	if !slices.ContainsFunc(iprange.ParseAll(networks), func(n iprange.Range) bool { return n.First().Is4() == vip.Is4() }) {
-		r.Errorf(service.Pos, "egress from %s needs the cluster's pod network, which the input lacks; add it to pool.egress.podNetworks", vip)
+		r.Needf(service.Pos, flag,
+			"egress from %s needs the cluster's pod network, which the input lacks; set pool.egress.podNetworks with --pod-network", vip)
 	}
 }
 

@@ -17,8 +17,19 @@ import (
 
 const defaultClass = "kube-vip.io/kube-vip-class"
 
+// Options are the facts that kube-vip's objects do not contain.
+type Options struct {
+	// Ranges are further addresses for the Services of all namespaces.
+	Ranges []v1alpha1.AddressRange
+	// PodNetworks replace those of kube-vip's egress settings.
+	PodNetworks []v1alpha1.AddressRange
+	// MetalLB holds the rules for the pools of a MetalLB in the same input.
+	MetalLB []v1alpha1.AllowRule
+}
+
 type reader struct {
 	source.Report
+	options Options
 	objects []manifest.Object
 	// read holds the objects that belong to kube-vip.
 	read   map[manifest.ID]bool
@@ -30,13 +41,12 @@ type reader struct {
 }
 
 // Read converts kube-vip's objects, and returns the others. The Config is nil if no object is kube-vip's.
-// ranges are further addresses for the Services of all namespaces.
-func Read(objects []manifest.Object, ranges []v1alpha1.AddressRange, report source.Report) (*model.Config, []manifest.Object) {
-	r := reader{Report: report, objects: objects, read: map[manifest.ID]bool{}, configMaps: []string{"kubevip", "plndr"}}
+func Read(objects []manifest.Object, options Options, report source.Report) (*model.Config, []manifest.Object) {
+	r := reader{Report: report, options: options, objects: objects, read: map[manifest.ID]bool{}, configMaps: []string{"kubevip", "plndr"}}
 	for _, o := range objects {
 		r.addWorkload(o)
 	}
-	r.readRanges(ranges)
+	r.readRanges(slices.DeleteFunc(slices.Clone(options.Ranges), options.inMetalLBPool))
 	first := slices.IndexFunc(objects, func(o manifest.Object) bool { return r.read[o.ID()] })
 	if first < 0 {
 		return nil, objects
@@ -127,7 +137,8 @@ func (r *reader) addControlPlane(s *settings) {
 	addr, _ := netip.ParseAddr(strings.TrimSpace(first))
 	port := int32(s.number("port", model.APIServerPort, 1, 65535))
 	if balanced := int32(s.number("lb_port", model.APIServerPort, 1, 65535)); s.enabled("lb_enable") && balanced != port {
-		r.Errorf(s.at("lb_port"), "lb_port is not imported: the VIP uses the API servers' own port; change kubeconfigs from %d to %d",
+		r.Acceptablef(s.at("lb_port"), "lb_port",
+			"lb_port is not imported: the VIP uses the API servers' own port; change kubeconfigs from %d to %d",
 			balanced, port)
 	}
 	switch {
@@ -147,7 +158,7 @@ func (r *reader) addControlPlane(s *settings) {
 		r.Errorf(at, "this VIP for the API server is not imported: its address, port or mode differs from %s", chart.ControlPlanePos)
 	}
 	if others != "" {
-		r.Errorf(at, "%.60q is not imported: controlPlane.address takes one address", others)
+		r.Acceptablef(at, "further-addresses", "%.60q is not imported: controlPlane.address takes one address", others)
 	}
 }
 
@@ -155,7 +166,8 @@ func (r *reader) addClasses(s *settings) {
 	if r.services == nil {
 		r.services = s
 	} else if r.services.mode() != s.mode() {
-		r.Errorf(s.pos, "this mode is not imported: all Services get that of %s; bgp.ranges sets it for each range", r.services.pos)
+		r.Acceptablef(s.pos, "different-modes",
+			"this mode is not imported: all Services get that of %s; bgp.ranges sets it for each range", r.services.pos)
 	}
 	class := defaultClass
 	if _, set := s.values["lb_class_name"]; set {
@@ -176,9 +188,10 @@ func (r *reader) addClasses(s *settings) {
 func (r *reader) reportServices() {
 	switch {
 	case r.services == nil:
-	case len(r.config.Pool.Allow) == 0:
-		r.Errorf(r.services.at("svc_enable"), "kube-vip also announces Services, which lose their addresses if you remove it now; "+
-			"the input has no valid range for them: import the ConfigMap kubevip or the Services, or add --range")
+	case len(r.rules()) == 0:
+		r.Needf(r.services.at("svc_enable"), source.Flag{Name: "range", Value: "FIRST-LAST"},
+			"kube-vip also announces Services, which lose their addresses if you remove it now; "+
+				"the input has no valid range for them: import the ConfigMap kubevip or the Services, or add --range")
 	case r.services.restricted && r.controlPlane == nil:
 		r.Warnf(r.services.pos, "kube-vip's choice of nodes is not imported; to keep it, label those nodes lvs-operator.io/director=true")
 	}

@@ -116,6 +116,21 @@ func (r *reader) readRanges(more []v1alpha1.AddressRange) {
 	}
 }
 
+// rules returns all rules that give addresses to Services. kube-vip also announces those that MetalLB assigns.
+func (r *reader) rules() []v1alpha1.AllowRule {
+	return slices.Concat(r.config.Pool.Allow, r.options.MetalLB)
+}
+
+// inMetalLBPool reports whether a pool of MetalLB already offers a range to all Services.
+func (o Options) inMetalLBPool(addresses v1alpha1.AddressRange) bool {
+	span, _ := iprange.Parse(string(addresses))
+	covers := func(pool iprange.Range) bool { return pool.Contains(span.First()) && pool.Contains(span.Last()) }
+	return slices.ContainsFunc(o.MetalLB, func(rule v1alpha1.AllowRule) bool {
+		unrestricted := rule.Services == v1alpha1.ServicesAutomatic && rule.NamespaceSelector.Size() == 0 && rule.ServiceSelector == nil
+		return unrestricted && slices.ContainsFunc(iprange.ParseAll(rule.Addresses), covers)
+	})
+}
+
 // keyFor returns the one key that the cloud provider uses for a namespace. A global CIDR hides a namespace's range.
 func keyFor(namespace string, entries map[string]value) string {
 	keys := []string{"cidr-" + namespace, "cidr-" + global, "range-" + namespace}

@@ -50,7 +50,7 @@ func (r *reader) readServices() {
 			}
 		}
 	}
-	if !found && len(r.config.Pool.Allow) > 0 {
+	if !found && len(r.rules()) > 0 {
 		r.Warnf(r.config.Pos, "a Service with an address outside its ranges is not taken over; to grant such addresses, import the Services too")
 	}
 	slices.Sort(outside)
@@ -108,7 +108,10 @@ func (r *reader) addressesOf(o manifest.Object) (addresses []netip.Addr) {
 }
 
 func (r *reader) granted(namespace string, addr netip.Addr) bool {
-	return slices.ContainsFunc(r.config.Pool.Allow, func(rule v1alpha1.AllowRule) bool {
+	return slices.ContainsFunc(r.rules(), func(rule v1alpha1.AllowRule) bool {
+		if rule.ServiceSelector != nil {
+			return false // It may exclude this Service.
+		}
 		selector, err := metav1.LabelSelectorAsSelector(&rule.NamespaceSelector)
 		return err == nil && selector.Matches(labels.Set{corev1.LabelMetadataName: namespace}) && iprange.ParseAll(rule.Addresses).Contains(addr)
 	})

@@ -168,6 +168,6 @@ func (s *settings) reportUnread() {
 		}
 		on, err := strconv.ParseBool(v.text)
 		severity, reason := unread.Explain(name, err == nil && !on)
-		s.Addf(v.pos, severity, "%.60s is not imported: %s", name, reason)
+		s.Omitf(v.pos, severity, strings.TrimLeft(name, "-"), "%.60s is not imported: %s", name, reason)
 	}
 }

@@ -52,7 +52,7 @@ func (s *section) checks(at source.Pos, f model.Frontend, request, receive strin
 	case "on", "off":
 		return nil
 	default:
-		s.Errorf(s.find("checktype").pos, "checktype %.40q is not imported: %s", kind, model.NoScriptTest)
+		s.Acceptablef(s.find("checktype").pos, "checktype", "checktype %.40q is not imported: %s", kind, model.NoScriptTest)
 		return nil
 	}
 	return []model.Check{{Pos: at, HealthCheck: c}}
@@ -84,11 +84,13 @@ func (s *section) negotiate(c *v1alpha1.HealthCheck, service, request, receive s
 		c.UDP = nil
 		c.DNS = &v1alpha1.DNSCheck{Type: "A", Name: strings.TrimPrefix(cmp.Or(request, s.text("request", "")), "/")}
 		if _, err := netip.ParseAddr(c.DNS.Name); err == nil {
-			s.Errorf(s.header.pos, "the reverse lookup is not imported: set dns.type to PTR, and dns.name to the name below .arpa")
+			s.Acceptablef(s.header.pos, "reverse-lookup",
+				"the reverse lookup is not imported: set dns.type to PTR, and dns.name to the name below .arpa")
 			c.DNS = nil
 		}
 		s.Warnf(s.header.pos, "DNS checks use UDP and accept any NOERROR response, whatever its records")
 	default:
-		s.Errorf(s.header.pos, "there is no check for the service %.40q; a %s check replaces it, which tests only the port", service, c.Type)
+		s.Acceptablef(s.header.pos, "service",
+			"there is no check for the service %.40q; a %s check replaces it, which tests only the port", service, c.Type)
 	}
 }

@@ -62,7 +62,7 @@ func (s *section) service(f model.Frontend) model.Service {
 		Persistence: s.number("persistent", 0, 31), Netmask: s.text("netmask", ""),
 	}
 	if s.text("ops", "no", "yes", "no") == "yes" && f.Protocol != v1alpha1.ProtocolTCP {
-		s.Errorf(s.find("ops").pos, "ops is not imported: %s", model.NoOnePacket)
+		s.Acceptablef(s.find("ops").pos, "ops", "ops is not imported: %s", model.NoOnePacket)
 	}
 	for _, d := range s.servers {
 		d.read = true
@@ -96,7 +96,7 @@ func (s *section) readServers(d *directive, f model.Frontend, limit int) (server
 		return nil
 	}
 	if m[7] != "" {
-		s.Errorf(d.pos, "the thresholds are not imported: %s", model.NoThresholds)
+		s.Acceptablef(d.pos, "thresholds", "the thresholds are not imported: %s", model.NoThresholds)
 	}
 	weight, _ := strconv.Atoi(cmp.Or(m[4], "1"))
 	server := model.Server{

@@ -121,9 +121,11 @@ func reportUnread(d *directive, report source.Report) {
 	severity, reason := source.Note, "it is overridden, or nothing that is imported uses it"
 	switch d.name {
 	case "callback", "fallbackcommand":
-		severity, reason = source.Error, model.NoScripts
+		report.Acceptablef(d.pos, d.name, "%s is not imported: %s", d.name, model.NoScripts)
+		return
 	case "execute":
-		severity, reason = source.Error, "name that configuration on the command line too"
+		report.Acceptablef(d.pos, d.name, "execute is not imported: name that configuration on the command line too")
+		return
 	case "real", "real6":
 		severity, reason = source.Error, "it belongs to no valid virtual service"
 	case "emailalert", "emailalertfrom", "emailalertfreq", "emailalertstatus", "smtp":

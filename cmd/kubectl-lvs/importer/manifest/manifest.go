@@ -141,7 +141,7 @@ func (o Object) ReadSpec(fields map[string]any, report source.Report) bool {
 			continue
 		}
 		if fields[name] == nil {
-			report.Errorf(o.At(name), "spec.%.40s is not imported: it has no equivalent", name)
+			report.Acceptablef(o.At(name), fmt.Sprintf("spec.%.40s", name), "spec.%.40s is not imported: it has no equivalent", name)
 		} else if err := decodeStrictly(&node, fields[name]); err != nil {
 			report.Errorf(o.At(name), "%s %s is not imported: spec.%s: %v", o.Kind, o.Metadata.Name, name, err)
 			valid = false

@@ -48,7 +48,7 @@ func (o Object) ReportAnnotations(prefix string, known source.Explanations, repo
 	for key, value := range o.Metadata.Annotations {
 		if name, found := strings.CutPrefix(key, prefix); found {
 			severity, reason := known.Explain(name, value == "false")
-			report.Addf(o.Pos, severity, "%.80s of %.40s %.60q is not imported: %s", key, o.Kind, o.Metadata.Name, reason)
+			report.Omitf(o.Pos, severity, name, "%.80s of %.40s %.60q is not imported: %s", key, o.Kind, o.Metadata.Name, reason)
 		}
 	}
 }

@@ -20,7 +20,8 @@ func (r *reader) readPlacement(spec *v1alpha1.DirectorPoolSpec) {
 		if len(nodes) == 1 {
 			spec.NodeSelector = nodes[0]
 		} else if len(a.nodes) > 0 {
-			r.Errorf(a.At("nodeSelectors"), "nodeSelectors is not imported: a DirectorPool has one selector; create one pool for each set of nodes")
+			r.Acceptablef(a.At("nodeSelectors"), "nodeSelectors",
+				"nodeSelectors is not imported: a DirectorPool has one selector; create one pool for each set of nodes")
 		}
 		if sameInterfaces && len(a.interfaces) == 1 && model.IsInterface(a.interfaces[0]) {
 			spec.Interface = &v1alpha1.Interface{Name: a.interfaces[0]}

@@ -117,7 +117,8 @@ func (r *reader) routesOf(p pool, is6 bool) (hosts, aggregates []*routes) {
 		case len(aggregates) == 0 || hostBits(a) == hostBits(aggregates[0]):
 			aggregates = append(aggregates, a)
 		default:
-			r.Errorf(a.Pos, "this aggregate is not imported for IPAddressPool %s: a range has one aggregation length", p.Metadata.Name)
+			r.Acceptablef(a.Pos, "aggregates",
+				"this aggregate is not imported for IPAddressPool %s: a range has one aggregation length", p.Metadata.Name)
 		}
 	}
 	return hosts, aggregates
@@ -144,12 +145,13 @@ func (r *reader) combine(p pool, all []*routes) (merged v1alpha1.BGPRange) {
 		differs = differs || preferences[name] != merged.LocalPreference || !slices.Equal(communities[name], merged.Communities)
 	}
 	if differs {
-		r.Errorf(p.Pos,
+		r.Acceptablef(p.Pos, "different-advertisements",
 			"the advertisements of IPAddressPool %s differ, but all peers of a range get all communities and the first localPref",
 			p.Metadata.Name)
 	}
 	if len(merged.Communities) > maxCommunities {
-		r.Errorf(p.Pos, "only %d communities are imported for IPAddressPool %s", maxCommunities, p.Metadata.Name)
+		r.Acceptablef(p.Pos, "communities",
+			"only %d communities are imported for IPAddressPool %s", maxCommunities, p.Metadata.Name)
 		merged.Communities = merged.Communities[:maxCommunities]
 	}
 	return merged

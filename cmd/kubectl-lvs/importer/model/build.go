@@ -40,6 +40,8 @@ type state struct {
 	floating []Floating
 	hasVRRP  bool
 	gateways map[netip.Addr]bool
+	// vipNetworks holds the VIP of each virtual server, with the length of its network.
+	vipNetworks []netip.Prefix
 	// unknownMarks means that an address may have a virtual server that is not imported.
 	unknownMarks bool
 	// taken holds the ports that VirtualServers already use.
@@ -78,6 +80,7 @@ func Build(configs []*Config, options Options, report source.Report) (Objects, e
 	b.reportUnshared(configs)
 	b.reportFixedAddresses(services)
 	b.reportOtherNetworks(services)
+	b.findVIPNetworks()
 	b.floating = slices.DeleteFunc(b.floating, func(f Floating) bool { return b.vips[f.Prefix.Addr()] })
 	var objects Objects
 	for _, frontend := range slices.SortedFunc(maps.Keys(copies), lookupOrder) {
@@ -111,7 +114,9 @@ func (b *builder) resolveMarks(services []Service) (resolved []Service) {
 		addresses := b.Marks[s.Mark]
 		if len(addresses) == 0 {
 			b.unknownMarks = true
-			b.Errorf(s.Pos, "firewall mark %d is not imported, because its addresses and ports are in the firewall; name them with --fwmark %[1]d=ADDRESS:PORT", s.Mark)
+			b.Needf(s.Pos, source.Flag{Name: "fwmark", Value: fmt.Sprintf("%d=ADDRESS:PORT", s.Mark)},
+				"firewall mark %d is not imported, because its addresses and ports are in the firewall; "+
+					"name them with --fwmark %[1]d=ADDRESS:PORT", s.Mark)
 		}
 		if len(addresses) > 1 && s.Persistence > 0 {
 			b.Warnf(s.Pos, "persistence applies to each address of firewall mark %d separately", s.Mark)
@@ -188,7 +193,8 @@ func (b *builder) merge(copies []Service) *v1alpha1.VirtualServer {
 	spec := b.spec(first, ports)
 	for _, other := range copies[1:] {
 		if fields := differingFields(spec, b.spec(other, ports)); len(fields) > 0 {
-			b.Errorf(other.Pos, "this definition is not imported: it differs from %s in %s, and all directors share one", first.Pos, strings.Join(fields, ", "))
+			b.Acceptablef(other.Pos, "different-definitions",
+				"this definition is not imported: it differs from %s in %s, and all directors share one", first.Pos, strings.Join(fields, ", "))
 		}
 	}
 	b.chooseReturnPath(first.Pos, &spec)

@@ -31,7 +31,8 @@ func (b checkMerger) sharedChecks(servers []Server, spec *v1alpha1.VirtualServer
 	for _, list := range lists {
 		for i, check := range list {
 			if check.HTTP != nil && check.HTTP.Body != nil {
-				b.Errorf(check.Pos, "the expected body is not imported: checks apply to all real servers, and not all expect this one")
+				b.Acceptablef(check.Pos, "check-bodies",
+					"the expected body is not imported: checks apply to all real servers, and not all expect this one")
 				list[i].HTTP = new(*check.HTTP)
 				list[i].HTTP.Body = nil
 			}
@@ -44,7 +45,8 @@ func (b checkMerger) sharedChecks(servers []Server, spec *v1alpha1.VirtualServer
 		instead = "; a TCP check replaces it"
 	}
 	for _, check := range rest {
-		b.Errorf(check.Pos, "the check is not imported: checks apply to all real servers, and not all have this one%s", instead)
+		b.Acceptablef(check.Pos, "unshared-checks",
+			"the check is not imported: checks apply to all real servers, and not all have this one%s", instead)
 	}
 	for i := range shared {
 		shared[i].Name = strings.ToLower(string(shared[i].Type))
@@ -119,7 +121,7 @@ func (b checkMerger) validChecks(server Server, defaultPort int32) (valid []Chec
 			err = errors.New("it needs a port")
 		}
 		if err != nil {
-			b.Errorf(c.Pos, "the check is not imported: %v", err)
+			b.Acceptablef(c.Pos, "unsupported-checks", "the check is not imported: %v", err)
 			continue
 		}
 		c.Interval.Duration = clamp(b.Report, c.Pos, "interval", c.Interval.Duration, 100*time.Millisecond, time.Hour)

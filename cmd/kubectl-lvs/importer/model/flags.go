@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
 )
 
 // FloatingCheck is a health check that the user names for floating addresses.
@@ -17,9 +18,11 @@ type FloatingCheck struct {
 	Addr netip.Addr
 	// Port is a TCP port, or 0 for ICMP.
 	Port int32
+	// OnVIP means that the port is checked at the floating address instead of the host's own.
+	OnVIP bool
 }
 
-// ParseCheck parses [ADDRESS=]PORT or [ADDRESS=]icmp.
+// ParseCheck parses [ADDRESS=][vip:]PORT or [ADDRESS=]icmp.
 func ParseCheck(text string) (check FloatingCheck, err error) {
 	value := text
 	if address, rest, found := strings.Cut(text, "="); found {
@@ -32,9 +35,10 @@ func ParseCheck(text string) (check FloatingCheck, err error) {
 	if strings.EqualFold(value, "icmp") {
 		return check, nil
 	}
+	value, check.OnVIP = strings.CutPrefix(strings.ToLower(value), "vip:")
 	port, err := strconv.ParseUint(value, 10, 16)
 	if err != nil || port == 0 {
-		return FloatingCheck{}, fmt.Errorf("%q is neither [ADDRESS=]PORT, from 1 to 65535, nor [ADDRESS=]icmp", text)
+		return FloatingCheck{}, fmt.Errorf("%q is neither [ADDRESS=][vip:]PORT, from 1 to 65535, nor [ADDRESS=]icmp", text)
 	}
 	check.Port = int32(port)
 	return check, nil
@@ -44,6 +48,9 @@ func (c FloatingCheck) String() string {
 	text := strconv.Itoa(int(c.Port))
 	if c.Port == 0 {
 		text = "icmp"
+	}
+	if c.OnVIP {
+		text = "vip:" + text
 	}
 	if c.Addr.IsValid() {
 		return c.Addr.String() + "=" + text
@@ -63,6 +70,9 @@ func (c FloatingCheck) healthCheck(replaced []Tracker) v1alpha1.HealthCheck {
 	if c.Port == 0 {
 		check.Type = v1alpha1.HealthCheckICMP
 	}
+	if c.OnVIP {
+		check.Type = v1alpha1.HealthCheckVIP
+	}
 	return check
 }
 
@@ -72,12 +82,28 @@ func (b *floatingBuilder) checksFor(vip netip.Addr, routers []router) []Floating
 		return slices.DeleteFunc(slices.Clone(b.Checks), func(c FloatingCheck) bool { return c.Addr != addr })
 	}
 	lacksCheck := func(r router) bool {
-		return len(r.instance.Trackers) == 0 || slices.ContainsFunc(r.instance.Trackers, func(t Tracker) bool { return !r.convertible(t) })
+		return len(r.instance.Trackers) == 0 || slices.ContainsFunc(r.instance.Trackers, func(t Tracker) bool { return !r.convertible(t, vip) })
 	}
 	if own := with(vip); len(own) > 0 || !slices.ContainsFunc(routers, lacksCheck) {
 		return own
 	}
 	return with(netip.Addr{})
+}
+
+// checkFlag returns the flag that replaces the unusable trackers of a floating address. It names the address if
+// others may need another port, unless that would discard a usable script.
+func (b *floatingBuilder) checkFlag(vip netip.Addr, r router) source.Flag {
+	hasOthers := slices.ContainsFunc(b.floating, func(f Floating) bool { return f.Prefix.Addr() != vip && b.floats(f.Prefix.Addr()) })
+	hasUsable := slices.ContainsFunc(r.instance.Trackers, func(t Tracker) bool { return r.convertible(t, vip) })
+	if hasOthers && !hasUsable && !b.unknownMarks {
+		return replacingFlag(vip)
+	}
+	return source.Flag{Name: "vrrp-check", Value: "vip:PORT"}
+}
+
+// replacingFlag returns the flag that replaces all trackers of a floating address.
+func replacingFlag(vip netip.Addr) source.Flag {
+	return source.Flag{Name: "vrrp-check", Value: vip.String() + "=vip:PORT"}
 }
 
 // reportUnusedFlags reports the hosts and checks that the output does not reflect, as after a typing error.

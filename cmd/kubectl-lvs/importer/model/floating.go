@@ -73,7 +73,7 @@ func (b *floatingBuilder) convert(objects *Objects) {
 func (b *floatingBuilder) reportUnusable(f Floating) {
 	switch addr := f.Prefix.Addr(); {
 	case !addr.IsLinkLocalUnicast() || !f.Instance.HasGlobalAddress:
-		b.Errorf(f.Pos, "%s is not imported: it is not a global unicast address", addr)
+		b.Acceptablef(f.Pos, "local-addresses", "%s is not imported: it is not a global unicast address", addr)
 	case addr.Is6():
 		b.Notef(f.Pos, "%s is not imported: VRRPv3 needs a link-local address, but directors do not; hosts cannot use it as their router", addr)
 	default:
@@ -190,10 +190,11 @@ func (b *floatingBuilder) setHosts(f Floating, routers []router, spec *v1alpha1.
 		spec.RealServers = append(spec.RealServers, server)
 	}
 	if len(routers) > MaxServers {
-		problem = "it has too many hosts"
+		b.Errorf(f.Pos, "the VirtualServer is commented out: it has too many hosts")
+		return false
 	}
 	if problem != "" {
-		b.Errorf(f.Pos, "the VirtualServer is commented out: %s", problem)
+		b.Needf(f.Pos, b.hostsFlag(f, routers), "the VirtualServer is commented out: %s", problem)
 	}
 	return problem == ""
 }

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -34,11 +35,47 @@ func (b *builder) chooseReturnPath(at source.Pos, spec *v1alpha1.VirtualServerSp
 		if !found {
 			spec.NAT = &v1alpha1.NAT{ClientAddress: v1alpha1.ClientAddressMasqueraded}
 			b.Warnf(at, "no floating address can be the gateway of %s, so clients are masqueraded: servers see the director's address, "+
-				"and a takeover ends connections. To avoid that, add their gateway to the pool's gateways and remove spec.nat", host)
+				"and a takeover ends connections. To avoid that, %s and remove spec.nat", host, b.gatewayAdvice(host))
 			return
 		}
 	}
 	b.gateways = gateways
+	for _, host := range hosts(spec) {
+		if vip := b.vipBeside(host); vip.IsValid() {
+			b.Warnf(at, "the VIP %s cannot also be a gateway; if servers route through it, change their routes to one of the pool's gateways", vip)
+		}
+	}
+}
+
+// gatewayAdvice says how a server gets a gateway. Directors reject a VirtualServer whose VIP is listed as one.
+func (b *builder) gatewayAdvice(host netip.Addr) string {
+	if vip := b.vipBeside(host); vip.IsValid() {
+		return "add a free address to the pool's gateways (the VIP " + vip.String() + " cannot also be a gateway), " +
+			"change the servers' routes to it,"
+	}
+	return "add their gateway to the pool's gateways, unless it is a host's or router's own address,"
+}
+
+// findVIPNetworks must run while the floating addresses still include the VIPs.
+func (b *builder) findVIPNetworks() {
+	stated := map[netip.Addr]netip.Prefix{}
+	for _, f := range b.floating {
+		stated[f.Prefix.Addr()] = f.Prefix
+	}
+	for _, vip := range slices.SortedFunc(maps.Keys(b.vips), netip.Addr.Compare) {
+		prefix := cmp.Or(stated[vip], netip.PrefixFrom(vip, vip.BitLen()))
+		b.vipNetworks = append(b.vipNetworks, Floating{Prefix: prefix}.network())
+	}
+}
+
+// vipBeside returns a VIP on the network of a host, or the zero Addr.
+func (b *builder) vipBeside(host netip.Addr) netip.Addr {
+	for _, network := range b.vipNetworks {
+		if network.Contains(host) {
+			return network.Addr()
+		}
+	}
+	return netip.Addr{}
 }
 
 // network assumes the usual prefix length if the address has none.

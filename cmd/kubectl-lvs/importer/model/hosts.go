@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
 )
 
 // Host names a VRRP host whose address or priority the files lack. Either Priority or File is set.
@@ -155,4 +157,39 @@ func ownAddress(instance *Instance, known map[netip.Addr]Host) netip.Addr {
 		return others[0]
 	}
 	return netip.Addr{}
+}
+
+// hostsFlag returns the flag that supplies all missing addresses and priorities of a floating address.
+func (b *floatingBuilder) hostsFlag(f Floating, routers []router) source.Flag {
+	address := UnknownAddress
+	if f.Prefix.Addr().Is6() {
+		address = "IPV6_" + UnknownAddress
+	}
+	scope := ""
+	if b.mixed[f.Instance] {
+		scope = "@" + f.Instance.Name
+	}
+	var hosts []string
+	for _, r := range routers {
+		switch {
+		case r.addr.IsValid() && r.priority != 0:
+		case r.addr.IsValid():
+			hosts = append(hosts, r.addr.String()+"=PRIORITY"+scope)
+		case r.instance == nil:
+			hosts = append(hosts, address+"=PRIORITY"+scope)
+		case r.hasOwnFile(routers):
+			hosts = append(hosts, address+"="+r.instance.File)
+		default:
+			hosts = append(hosts, fmt.Sprintf("%s=%d%s", address, r.priority, scope))
+		}
+	}
+	return source.Flag{Name: "vrrp-host", Value: strings.Join(hosts, ",")}
+}
+
+// hasOwnFile reports whether the name of a file identifies the host.
+func (r router) hasOwnFile(routers []router) bool {
+	sharesFile := func(other router) bool {
+		return other.instance != nil && other.instance != r.instance && other.instance.File == r.instance.File
+	}
+	return r.instance.File != source.Stdin && !slices.ContainsFunc(routers, sharesFile)
 }

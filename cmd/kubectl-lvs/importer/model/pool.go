@@ -42,7 +42,8 @@ func (b *builder) pool(configs []*Config, servers []v1alpha1.VirtualServer, char
 		if spec.BGP != nil && c.Pool.BGP == nil {
 			b.Warnf(c.Pos, "the other input's BGP peers will also receive these VIPs, unless an entry of bgp.ranges sets announce: L2")
 		} else if spec.BGP != c.Pool.BGP {
-			b.Errorf(c.Pos, "these BGP peers are not imported, because the other input has its own; add them to bgp.peers")
+			b.Acceptablef(c.Pos, "bgp-peers",
+				"these BGP peers are not imported, because the other input has its own; add them to bgp.peers")
 		}
 		if chart.ControlPlane.IsValid() && (c.Pool.NodeSelector.Size() > 0 || c.Pool.Interface != nil) {
 			b.Warnf(c.Pos, "the pool's nodeSelector and interface also apply to the API server's VIP, so they must fit the control plane nodes")
@@ -129,8 +130,9 @@ func (b *builder) allow(configs []*Config, servers []v1alpha1.VirtualServer, max
 	vips, widerVIPs := rangeLists(slices.Collect(maps.Keys(b.taken)), maxRules)
 	realServers, widerServers := rangeLists(backends, maxRules)
 	if widerVIPs || widerServers {
-		b.Errorf(configs[0].Pos, "spec.allow cannot list this many separate addresses, so its ranges include addresses between them; "+
-			"check that the namespace may use those")
+		b.Acceptablef(configs[0].Pos, "wider-ranges",
+			"spec.allow cannot list this many separate addresses, so its ranges include addresses between them; "+
+				"check that the namespace may use those")
 	}
 	rules := make([]v1alpha1.AllowRule, max(len(vips), len(realServers)))
 	for i := range rules {

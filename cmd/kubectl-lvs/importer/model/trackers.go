@@ -7,7 +7,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-const addCheck = "name the application's TCP port with --vrrp-check PORT, or test only the host with --vrrp-check icmp"
+const addCheck = "name the application's TCP port with --vrrp-check vip:PORT, or a port of the hosts' own addresses " +
+	"with --vrrp-check PORT, or test only the host with --vrrp-check icmp"
 
 // setFloatingChecks converts the hosts' trackers, and reports whether that or a flag gave a check.
 func (b *floatingBuilder) setFloatingChecks(vip netip.Addr, routers []router, spec *v1alpha1.VirtualServerSpec) bool {
@@ -15,7 +16,7 @@ func (b *floatingBuilder) setFloatingChecks(vip netip.Addr, routers []router, sp
 	var servers []Server
 	var trackers, replaced []Tracker
 	for _, r := range routers {
-		checks, others := b.trackerChecks(r, flags)
+		checks, others := b.trackerChecks(vip, r, flags)
 		servers = append(servers, Server{Checks: checks})
 		trackers = append(trackers, r.instance.Trackers...)
 		replaced = append(replaced, others...)
@@ -26,7 +27,9 @@ func (b *floatingBuilder) setFloatingChecks(vip netip.Addr, routers []router, sp
 	}
 	for _, flag := range flags {
 		b.usedChecks[flag] = true
+		flag.OnVIP = flag.OnVIP || b.testsFloatingPort(trackers, flag.Port)
 		check := Check{Pos: routers[0].instance.Pos, HealthCheck: flag.healthCheck(replaced)}
+		b.reportCheckedAddress(check)
 		for i := range servers {
 			if !slices.ContainsFunc(servers[i].Checks, func(c Check) bool { return c.Type == check.Type && c.Port == check.Port }) {
 				servers[i].Checks = append(servers[i].Checks, check)
@@ -39,29 +42,38 @@ func (b *floatingBuilder) setFloatingChecks(vip netip.Addr, routers []router, sp
 	}
 	// A tracker that is not converted already has its error.
 	if len(replaced) == 0 {
-		b.Errorf(routers[0].instance.Pos,
+		flag := replacingFlag(vip)
+		if len(trackers) == 0 {
+			flag = b.checkFlag(vip, routers[0])
+		}
+		b.Needf(routers[0].instance.Pos, flag,
 			"the VirtualServer is commented out: a floating address needs a check that all hosts share; %s", addCheck)
 	}
 	spec.HealthChecks = []v1alpha1.HealthCheck{{Name: "tcp", Type: v1alpha1.HealthCheckTCP, Port: Unknown}}
 	return false
 }
 
-// convertible reports whether a tracker of the host only tests a URL or port of that host.
-func (r router) convertible(t Tracker) bool {
-	return t.Check != nil && (t.Target.IsLoopback() || t.Target == r.addr)
+// convertible reports whether a tracker of the host only tests a URL or port of that host, or of the VIP.
+func (r router) convertible(t Tracker, vip netip.Addr) bool {
+	isLocal := t.Target.IsLoopback() || t.Target == r.addr || t.Target == vip
+	return t.Check != nil && isLocal
 }
 
 // trackerChecks returns the checks of a host, and the trackers that do not become checks.
-func (b *floatingBuilder) trackerChecks(r router, flags []FloatingCheck) (checks []Check, others []Tracker) {
+func (b *floatingBuilder) trackerChecks(vip netip.Addr, r router, flags []FloatingCheck) (checks []Check, others []Tracker) {
+	replacesAll := len(flags) > 0 && flags[0].Addr.IsValid()
 	for _, t := range r.instance.Trackers {
 		switch {
-		case len(flags) > 0 && (flags[0].Addr.IsValid() || !r.convertible(t)):
+		case replacesAll, len(flags) > 0 && !r.convertible(t, vip):
 			b.Warnf(t.Pos, "--vrrp-check replaces %s; anything else that it tests or does is lost", t.Name)
 			others = append(others, t)
-		case !r.convertible(t):
-			b.Errorf(t.Pos, "%s is not imported: it is not a plain test of a URL or port of its own host; %s", t.Name, addCheck)
+		case !r.convertible(t, vip):
+			b.Needf(t.Pos, b.checkFlag(vip, r),
+				"%s is not imported: it is not a plain test of a URL or port of its own host or floating address; %s", t.Name, addCheck)
 			others = append(others, t)
 			continue
+		case t.Target == vip:
+			checks = append(checks, b.vipCheck(t))
 		default:
 			if t.Target.IsLoopback() {
 				b.Warnf(t.Pos, "directors check port %d over the network, so it must also answer on the host's own address", t.Check.Port)
@@ -83,8 +95,9 @@ func (b *builder) reportElectionTrackers(configs []*Config) {
 				continue
 			}
 			for _, t := range f.Instance.Trackers {
-				b.Errorf(t.Pos, "%s does not apply to virtual servers and gateways: applications do not affect the election; "+
-					"make them real servers with `healthChecks`, or run `kubectl lvs handover`", t.Name)
+				b.Acceptablef(t.Pos, "election-trackers",
+					"%s does not apply to virtual servers and gateways: applications do not affect the election; "+
+						"make them real servers with `healthChecks`, or run `kubectl lvs handover`", t.Name)
 			}
 		}
 	}

@@ -47,7 +47,8 @@ func (b *builder) spec(s Service, ports []v1alpha1.Port) v1alpha1.VirtualServerS
 		b.Warnf(s.Pos, "the real servers must accept IPIP from every director, and cannot be directors themselves")
 	}
 	if s.Port == ftpPort && s.Protocol == v1alpha1.ProtocolTCP {
-		b.Errorf(s.Pos, "FTP data connections are not forwarded: add the servers' passive ports with endPort, and set persistence.scope to VirtualServer")
+		b.Acceptablef(s.Pos, "ftp",
+			"FTP data connections are not forwarded: add the servers' passive ports with endPort, and set persistence.scope to VirtualServer")
 	}
 	return spec
 }
@@ -57,7 +58,7 @@ func apiAddress(addr netip.Addr) v1alpha1.IPAddress { return v1alpha1.IPAddress(
 func (b *builder) setScheduler(s Service, spec *v1alpha1.VirtualServerSpec) {
 	spec.Scheduler = v1alpha1.Scheduler(s.Scheduler)
 	if !IsScheduler(s.Scheduler) {
-		b.Errorf(s.Pos, "the scheduler %.40q is unknown; using wlc", s.Scheduler)
+		b.Acceptablef(s.Pos, "scheduler", "the scheduler %.40q is unknown; using wlc", s.Scheduler)
 		spec.Scheduler = v1alpha1.SchedulerWeightedLeastConnection
 	}
 	hashing := s.Scheduler == "sh" || s.Scheduler == "mh"
@@ -99,7 +100,8 @@ func (b *builder) setPersistence(s Service, spec *v1alpha1.VirtualServerSpec) {
 	switch {
 	case s.Netmask == "" || bits == s.Addr.BitLen():
 	case bits < 1 || bits > s.Addr.BitLen():
-		b.Errorf(s.Pos, "the persistence granularity %.40q is not imported: it must be a contiguous netmask for IPv4, or a prefix length for IPv6", s.Netmask)
+		b.Acceptablef(s.Pos, "persistence_granularity",
+			"the persistence granularity %.40q is not imported: it must be a contiguous netmask for IPv4, or a prefix length for IPv6", s.Netmask)
 	case s.Addr.Is4():
 		spec.Persistence.IPv4PrefixLength = int32(bits)
 	default:
@@ -128,7 +130,7 @@ func (b *builder) setServers(s Service, spec *v1alpha1.VirtualServerSpec) (accep
 			continue
 		}
 		if server.Weight > maxWeight {
-			b.Errorf(server.Pos, "the weight is reduced to its maximum of %d; scale all weights down", maxWeight)
+			b.Acceptablef(server.Pos, "weight", "the weight is reduced to its maximum of %d; scale all weights down", maxWeight)
 		}
 		spec.ForwardingMethod = server.Method
 		spec.RealServers = append(spec.RealServers, entry)
@@ -160,7 +162,8 @@ func (b *builder) serverPort(server Server, spec *v1alpha1.VirtualServerSpec) in
 	case server.Method != v1alpha1.ForwardingMethodNAT:
 		b.Warnf(server.Pos, "%s cannot change ports: connections keep their port instead of going to %d, as they do today", server.Method, server.Port)
 	case port == 0:
-		b.Errorf(server.Pos, "port %d is not imported: a VirtualServer with several ports keeps the port that the client used", server.Port)
+		b.Acceptablef(server.Pos, "server-ports",
+			"port %d is not imported: a VirtualServer with several ports keeps the port that the client used", server.Port)
 	default:
 		return server.Port
 	}
@@ -180,7 +183,7 @@ func (b *builder) setSorryServer(s Service, spec *v1alpha1.VirtualServerSpec) {
 			"replace the loopback address with that of a host, or with DR of one director"
 	}
 	if problem != "" {
-		b.Errorf(s.Sorry.Pos, "the sorry server is not imported: %s", problem)
+		b.Acceptablef(s.Sorry.Pos, "sorry_server", "the sorry server is not imported: %s", problem)
 		return
 	}
 	spec.ForwardingMethod, spec.SorryServer = s.Sorry.Method, &v1alpha1.SorryServer{Address: address, Port: b.serverPort(*s.Sorry, spec)}

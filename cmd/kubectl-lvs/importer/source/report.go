@@ -8,6 +8,9 @@ import (
 	"slices"
 )
 
+// Stdin is the name of standard input in a Pos.
+const Stdin = "stdin"
+
 // Pos is a line of a file.
 type Pos struct {
 	File string
@@ -42,15 +45,18 @@ type Diagnostic struct {
 
 func (d Diagnostic) String() string { return fmt.Sprintf("%s: %s: %s", d.Pos, d.Severity, d.Message) }
 
-// Report is a set of diagnostics, so a line that is read repeatedly is reported once.
-type Report map[Diagnostic]struct{}
+// Report is a set of diagnostics, so a line that is read repeatedly is reported once. The values are the
+// flags that resolve an error.
+type Report map[Diagnostic][]Flag
 
 // Addf adds a diagnostic, unless it is Harmless.
 func (r Report) Addf(at Pos, severity Severity, format string, args ...any) {
 	if severity != Harmless {
-		r[Diagnostic{at, severity, fmt.Sprintf(format, args...)}] = struct{}{}
+		r.add(Diagnostic{at, severity, fmt.Sprintf(format, args...)})
 	}
 }
+
+func (r Report) add(d Diagnostic, flags ...Flag) { r[d] = append(r[d], flags...) }
 
 // Notef adds a Note.
 func (r Report) Notef(at Pos, format string, args ...any) { r.Addf(at, Note, format, args...) }
