@@ -105,7 +105,7 @@ func TestWayBackToKeepalived(t *testing.T) {
 			}
 		}
 		hosts := fmt.Sprintf("%s=%s,%s=%s", rigtest.RS1IP, pair.files[0], rigtest.RS2IP, pair.files[1])
-		vs := pair.replace(t, r, "--vrrp-check 80 --vrrp-host "+hosts)
+		vs := pair.replace(t, r, "--vrrp-check vip:80 --vrrp-host "+hosts)
 		realserver("run --once --forward-local-clients --vip " + floatingVIP)
 		r.AwaitCondition(t, vs.Name, v1alpha1.ConditionReady, v1alpha1.ReasonReady)
 		awaitReplier(t, floatingVIP, network.RS1)

@@ -261,6 +261,8 @@ func mayWriteToReplicas(spec *v1alpha1.VirtualServerSpec) bool {
 func trustsHostsVIP(spec *v1alpha1.VirtualServerSpec) bool {
 	direct := spec.ForwardingMethod != v1alpha1.ForwardingMethodNAT && spec.ForwardingMethod != v1alpha1.ForwardingMethodTUN
 	hasTCP := slices.ContainsFunc(spec.Ports, func(p v1alpha1.Port) bool { return p.Protocol == v1alpha1.ProtocolTCP })
-	return direct && hasTCP && len(spec.RealServers) > 0 &&
-		!slices.ContainsFunc(spec.HealthChecks, func(c v1alpha1.HealthCheck) bool { return c.Target == v1alpha1.HealthCheckVirtualAddress })
+	checksVIP := slices.ContainsFunc(spec.HealthChecks, func(c v1alpha1.HealthCheck) bool {
+		return c.Target == v1alpha1.HealthCheckVirtualAddress || c.Type == v1alpha1.HealthCheckVIP
+	})
+	return direct && hasTCP && len(spec.RealServers) > 0 && !checksVIP
 }
