@@ -27,7 +27,7 @@ tool     = $$($(GO) run ./hack/tool $(1))
 IS_LINUX := $(filter Linux,$(shell uname -s))
 # Packages that also compile on macOS, with their tests.
 PORTABLE_PACKAGES := ./api/... ./cmd/kubectl-lvs/... ./cmd/manager ./controllers/... \
-  $(addprefix ./internal/,checkpoint cilium conditions election/... health ipam netstate plan/... removal telemetry/...) \
+  $(addprefix ./internal/,cilium conditions election/... health ipam netstate plan/... removal telemetry/...) \
   $(addprefix ./hack/,apidocs bench/chart image/... manifests tool typecheck) ./test/architecture ./test/docs ./test/goldenplans
 # Packages whose tests need a kernel with IPVS: they run in two guests.
 KERNEL_PACKAGES_1 := ./internal/kernel ./internal/kernel/loopback ./internal/kernel/netdev ./internal/kernel/route ./internal/nftables/failstatic ./internal/nftables/guard ./internal/nftables/lasthop ./internal/flowcache/reconciler ./internal/telemetry/capture
