@@ -7,6 +7,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
+
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/importertest"
 )
 
 const (
@@ -105,4 +109,17 @@ func TestGitOpsArgoCDWithServerSideApply(t *testing.T) {
 	samples := s.create(t, serverSide, "metadata: {name: samples}", "spec: {destination: {namespace: default}}",
 		`spec: {source: {path: config/samples, helm: null, directory: {exclude: "{kustomization,directorpool}.yaml"}}}`)
 	s.await(t, samples, "Synced Progressing")
+
+	t.Log("imported VirtualServers")
+	options := importertest.Options(fstest.MapFS{"keepalived.conf": {Data: []byte(importertest.Classic)}})
+	options.Format = importer.FormatVirtualServers
+	result, err := importer.Import([]string{"keepalived.conf"}, options)
+	must(t, err)
+	manifest, err := result.Output()
+	must(t, err)
+	must(t, os.CopyFS(s.repository, fstest.MapFS{"imported/lvs.yaml": {Data: manifest}}))
+	s.commit(t, argoValues+apiServerVIP+secondImage)
+	imported := s.create(t, serverSide, "metadata: {name: imported}", "spec: {destination: {namespace: default}}",
+		"spec: {source: {path: imported, helm: null}}")
+	s.await(t, imported, "Synced Progressing")
 }
