@@ -9,14 +9,12 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
-// delivery is how a flow gets from its director to its server.
+// delivery is how a flow gets from its director to its server. It is 0 if the director forwarded nothing.
 type delivery int
 
 const (
-	// toUnknown means that the director forwarded nothing.
-	toUnknown delivery = iota
 	// toNode is direct routing or a tunnel to a node, which can be the director's.
-	toNode
+	toNode delivery = iota + 1
 	// toHost is the same to an external host, whose replies no node sees.
 	toHost
 	// byDirector is NAT, kube-proxy or a local process. Replies leave from the director.
