@@ -86,34 +86,45 @@ func TestImportResults(t *testing.T) {
 	)
 	onVIP := func(lines string) string { return vrrpFile("nc -z 10.0.0.9 25", lines) }
 	opaque := vrrpFile("pidof exim", "")
+	inRange := requestingService("10.0.0.20", "")
+	withBGP := strings.Replace(kubeVIPPod, "env: [",
+		"env: [{name: bgp_enable, value: 'true'}, {name: bgp_peers, value: '10.0.0.1:65001::false'}, ", 1)
+	onlyAPI := strings.Replace(kubeVIPPod, "{name: svc_enable", "{name: address, value: 10.0.0.9}, {name: cp_enable", 1)
+	selective := strings.Replace(metalLBPool, "/28]",
+		"/28], serviceAllocation: {namespaceSelectors: [{matchExpressions: [{key: tier, operator: NotIn, values: [prod]}]}]}", 1)
 	both := kubeVIPPod + metalLBPool
 	for name, tc := range map[string]struct {
 		input, args    string
 		status         int
 		want, unwanted string
 	}{
-		"script tests the VIP":  {onVIP(""), pairHosts, 0, vipCheck, "type: TCP"},
-		"and a flag":            {onVIP("track_process { p }"), check + "25", 0, vipCheck, "type: TCP"},
-		"replaced by a flag":    {onVIP(""), check + "10.0.0.9=25", 0, vipCheck, "type: TCP"},
-		"page of the VIP":       {vrrpFile("curl https://10.0.0.9:25/", ""), pairHosts, 0, vipCheck + ".*not the response", "tls:"},
-		"pipeline with the VIP": {vrrpFile("curl 10.0.0.9:25 | grep ok", ""), check + "25", 0, vipCheck, "type: TCP"},
-		"similar address":       {vrrpFile("probe 10.0.0.99 25", ""), check + "25", 0, "type: TCP.*vip:25", "type: VIP"},
-		"another VIP":           {onVIP("virtual_ipaddress { 10.0.0.8 }"), pairHosts, 1, "10.0.0.8=vip:PORT", "10.0.0.9=vip"},
-		"VIP by flag":           {opaque, check + "vip:25", 0, vipCheck + ".*is a director", "type: TCP"},
-		"own address by flag":   {opaque, check + "25", 0, "type: TCP.*own address.*vip:25", "type: VIP"},
-		"one error for scripts": {onVIP(notifiers), pairHosts, 1, "--accept notify", "error:.*error:"},
-		"accepted":              {onVIP(notifiers), pairHosts + " --accept notify", 0, "warning: the notification script", "error:"},
-		"another loss accepted": {onVIP(notifiers), pairHosts + " --accept ops", 1, "--accept ops has no effect", "Merge"},
-		"faulty input":          {natServer + "include missing.conf", "-o values", 1, "incomplete. No flag", "Merge the output|--accept"},
-		"MetalLB's range":       {both, "-o values", 0, "import the Services too.*ranges: 1,", "no valid range"},
-		"repeated range":        {both, "-o values --range 10.0.0.16-10.0.0.31", 0, "ranges: 1,", "\nrange:"},
-		"Service in the range":  {both + requestingService("10.0.0.20", ""), "-o values", 0, "ranges: 1,", "requested"},
-		"Service outside":       {both + requestingService("10.0.0.40", ""), "-o values", 0, "requested.*ranges: 2,", "error:"},
-		"VIP as gateway":        {"vrrp_instance i { virtual_ipaddress { 10.0.0.9/24 } }\n" + natServer, "", 0, gateway, "add their gateway"},
-		"VIP without VRRP":      {natServer, "", 0, gateway, "add their gateway"},
-		"VIP beside a gateway":  {"vrrp_instance i { virtual_ipaddress { 10.0.0.9\n10.0.0.8 } }\n" + natServer, "", 0, gateway, "Masqueraded"},
-		"VIP elsewhere":         {"vrrp_instance i { virtual_ipaddress { 10.0.0.9/29 } }\n" + natServer, "", 0, "add their gateway", gateway},
-		"keys of lists":         {onVIP(""), pairHosts, 0, `name: vip\n.*protocol: TCP.*address: 10.0.0.1\s+port: 0\n`, "status:"},
+		"script tests the VIP":   {onVIP(""), pairHosts, 0, vipCheck, "type: TCP"},
+		"and a flag":             {onVIP("track_process { p }"), check + "25", 0, vipCheck, "type: TCP"},
+		"replaced by a flag":     {onVIP(""), check + "10.0.0.9=25", 0, "type: TCP", "type: VIP"},
+		"the same port by flag":  {onVIP(""), check + "25", 0, vipCheck, "type: TCP"},
+		"another port by flag":   {onVIP(""), check + "8404", 0, "port: 8404.*type: TCP", "type: VIP"},
+		"range with BGP":         {withBGP + metalLBPool + inRange, "-o values", 0, `10.0.0.20\s+announce:`, "error:"},
+		"range without Services": {onlyAPI + metalLBPool, "-o values --range 10.0.0.16/28", 0, "kube-vip-class", "error:"},
+		"range with a selector":  {kubeVIPPod + selective + inRange, "-o values", 0, "requested", "error:"},
+		"page of the VIP":        {vrrpFile("curl https://10.0.0.9:25/", ""), pairHosts, 0, vipCheck + ".*not the response", "tls:"},
+		"pipeline with the VIP":  {vrrpFile("curl 10.0.0.9:25 | grep ok", ""), check + "25", 0, vipCheck, "type: TCP"},
+		"similar address":        {vrrpFile("probe 10.0.0.99 25", ""), check + "25", 0, "type: TCP.*vip:25", "type: VIP"},
+		"another VIP":            {onVIP("virtual_ipaddress { 10.0.0.8 }"), pairHosts, 1, "10.0.0.8=vip:PORT", "10.0.0.9=vip"},
+		"VIP by flag":            {opaque, check + "vip:25", 0, vipCheck + ".*is a director", "type: TCP"},
+		"own address by flag":    {opaque, check + "25", 0, "type: TCP.*own address.*vip:25", "type: VIP"},
+		"one error for scripts":  {onVIP(notifiers), pairHosts, 1, "--accept notify", "error:.*error:"},
+		"accepted":               {onVIP(notifiers), pairHosts + " --accept notify", 0, "warning: the notification script", "error:"},
+		"another loss accepted":  {onVIP(notifiers), pairHosts + " --accept ops", 1, "--accept ops has no effect", "Merge"},
+		"faulty input":           {natServer + "include missing.conf", "-o values", 1, "incomplete. No flag", "Merge the output|--accept"},
+		"MetalLB's range":        {both, "-o values", 0, "import the Services too.*ranges: 1,", "no valid range"},
+		"repeated range":         {both, "-o values --range 10.0.0.16-10.0.0.31", 0, "ranges: 1,", "\nrange:"},
+		"Service in the range":   {both + requestingService("10.0.0.20", ""), "-o values", 0, "ranges: 1,", "requested"},
+		"Service outside":        {both + requestingService("10.0.0.40", ""), "-o values", 0, "requested.*ranges: 2,", "error:"},
+		"VIP as gateway":         {"vrrp_instance i { virtual_ipaddress { 10.0.0.9/24 } }\n" + natServer, "", 0, gateway, "add their gateway"},
+		"VIP without VRRP":       {natServer, "", 0, gateway, "add their gateway"},
+		"VIP beside a gateway":   {"vrrp_instance i { virtual_ipaddress { 10.0.0.9\n10.0.0.8 } }\n" + natServer, "", 0, gateway, "Masqueraded"},
+		"VIP elsewhere":          {"vrrp_instance i { virtual_ipaddress { 10.0.0.9/29 } }\n" + natServer, "", 0, "add their gateway", gateway},
+		"keys of lists":          {onVIP(""), pairHosts, 0, `name: vip\n.*protocol: TCP.*address: 10.0.0.1\s+port: 0\n`, "status:"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			out := importText(t, tc.input, "a "+tc.args, tc.status)

@@ -46,7 +46,7 @@ func Read(objects []manifest.Object, options Options, report source.Report) (*mo
 	for _, o := range objects {
 		r.addWorkload(o)
 	}
-	r.readRanges(slices.DeleteFunc(slices.Clone(options.Ranges), options.inMetalLBPool))
+	r.readRanges(slices.DeleteFunc(slices.Clone(options.Ranges), r.inMetalLBPool))
 	first := slices.IndexFunc(objects, func(o manifest.Object) bool { return r.read[o.ID()] })
 	if first < 0 {
 		return nil, objects

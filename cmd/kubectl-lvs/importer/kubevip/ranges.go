@@ -121,13 +121,23 @@ func (r *reader) rules() []v1alpha1.AllowRule {
 	return slices.Concat(r.config.Pool.Allow, r.options.MetalLB)
 }
 
+// sharedRules returns the rules of MetalLB that can replace one of kube-vip's. With BGP none can, because a
+// range also needs kube-vip's mode. The input has no labels of namespaces with which to evaluate a selector.
+func (r *reader) sharedRules() []v1alpha1.AllowRule {
+	if r.services == nil || r.config.Pool.BGP != nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(r.options.MetalLB), func(rule v1alpha1.AllowRule) bool {
+		return rule.NamespaceSelector.Size() > 0 || rule.ServiceSelector != nil
+	})
+}
+
 // inMetalLBPool reports whether a pool of MetalLB already offers a range to all Services.
-func (o Options) inMetalLBPool(addresses v1alpha1.AddressRange) bool {
+func (r *reader) inMetalLBPool(addresses v1alpha1.AddressRange) bool {
 	span, _ := iprange.Parse(string(addresses))
 	covers := func(pool iprange.Range) bool { return pool.Contains(span.First()) && pool.Contains(span.Last()) }
-	return slices.ContainsFunc(o.MetalLB, func(rule v1alpha1.AllowRule) bool {
-		unrestricted := rule.Services == v1alpha1.ServicesAutomatic && rule.NamespaceSelector.Size() == 0 && rule.ServiceSelector == nil
-		return unrestricted && slices.ContainsFunc(iprange.ParseAll(rule.Addresses), covers)
+	return slices.ContainsFunc(r.sharedRules(), func(rule v1alpha1.AllowRule) bool {
+		return rule.Services == v1alpha1.ServicesAutomatic && slices.ContainsFunc(iprange.ParseAll(rule.Addresses), covers)
 	})
 }
 

@@ -108,10 +108,7 @@ func (r *reader) addressesOf(o manifest.Object) (addresses []netip.Addr) {
 }
 
 func (r *reader) granted(namespace string, addr netip.Addr) bool {
-	return slices.ContainsFunc(r.rules(), func(rule v1alpha1.AllowRule) bool {
-		if rule.ServiceSelector != nil {
-			return false // It may exclude this Service.
-		}
+	return slices.ContainsFunc(slices.Concat(r.config.Pool.Allow, r.sharedRules()), func(rule v1alpha1.AllowRule) bool {
 		selector, err := metav1.LabelSelectorAsSelector(&rule.NamespaceSelector)
 		return err == nil && selector.Matches(labels.Set{corev1.LabelMetadataName: namespace}) && iprange.ParseAll(rule.Addresses).Contains(addr)
 	})

@@ -82,7 +82,7 @@ func (b *floatingBuilder) checksFor(vip netip.Addr, routers []router) []Floating
 		return slices.DeleteFunc(slices.Clone(b.Checks), func(c FloatingCheck) bool { return c.Addr != addr })
 	}
 	lacksCheck := func(r router) bool {
-		return len(r.instance.Trackers) == 0 || slices.ContainsFunc(r.instance.Trackers, func(t Tracker) bool { return !r.convertible(t, vip) })
+		return len(r.instance.Trackers) == 0 || slices.ContainsFunc(r.instance.Trackers, func(t Tracker) bool { return !b.convertible(r, t, vip) })
 	}
 	if own := with(vip); len(own) > 0 || !slices.ContainsFunc(routers, lacksCheck) {
 		return own
@@ -94,7 +94,7 @@ func (b *floatingBuilder) checksFor(vip netip.Addr, routers []router) []Floating
 // others may need another port, unless that would discard a usable script.
 func (b *floatingBuilder) checkFlag(vip netip.Addr, r router) source.Flag {
 	hasOthers := slices.ContainsFunc(b.floating, func(f Floating) bool { return f.Prefix.Addr() != vip && b.floats(f.Prefix.Addr()) })
-	hasUsable := slices.ContainsFunc(r.instance.Trackers, func(t Tracker) bool { return r.convertible(t, vip) })
+	hasUsable := slices.ContainsFunc(r.instance.Trackers, func(t Tracker) bool { return b.convertible(r, t, vip) })
 	if hasOthers && !hasUsable && !b.unknownMarks {
 		return replacingFlag(vip)
 	}

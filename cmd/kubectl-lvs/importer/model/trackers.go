@@ -27,7 +27,9 @@ func (b *floatingBuilder) setFloatingChecks(vip netip.Addr, routers []router, sp
 	}
 	for _, flag := range flags {
 		b.usedChecks[flag] = true
-		flag.OnVIP = flag.OnVIP || b.testsFloatingPort(trackers, flag.Port)
+		if !flag.Addr.IsValid() && b.testsFloatingPort(trackers, flag.Port) {
+			flag.OnVIP = true
+		}
 		check := Check{Pos: routers[0].instance.Pos, HealthCheck: flag.healthCheck(replaced)}
 		b.reportCheckedAddress(check)
 		for i := range servers {
@@ -54,8 +56,11 @@ func (b *floatingBuilder) setFloatingChecks(vip netip.Addr, routers []router, sp
 }
 
 // convertible reports whether a tracker of the host only tests a URL or port of that host, or of the VIP.
-func (r router) convertible(t Tracker, vip netip.Addr) bool {
-	isLocal := t.Target.IsLoopback() || t.Target == r.addr || t.Target == vip
+// A flag takes precedence over the latter, because a host that is a director cannot be checked at the VIP.
+func (b *floatingBuilder) convertible(r router, t Tracker, vip netip.Addr) bool {
+	hasFlag := slices.ContainsFunc(b.Checks, func(c FloatingCheck) bool { return !c.Addr.IsValid() })
+	checksVIP := t.Target == vip && !hasFlag
+	isLocal := t.Target.IsLoopback() || t.Target == r.addr || checksVIP
 	return t.Check != nil && isLocal
 }
 
@@ -64,10 +69,10 @@ func (b *floatingBuilder) trackerChecks(vip netip.Addr, r router, flags []Floati
 	replacesAll := len(flags) > 0 && flags[0].Addr.IsValid()
 	for _, t := range r.instance.Trackers {
 		switch {
-		case replacesAll, len(flags) > 0 && !r.convertible(t, vip):
+		case replacesAll, len(flags) > 0 && !b.convertible(r, t, vip):
 			b.Warnf(t.Pos, "--vrrp-check replaces %s; anything else that it tests or does is lost", t.Name)
 			others = append(others, t)
-		case !r.convertible(t, vip):
+		case !b.convertible(r, t, vip):
 			b.Needf(t.Pos, b.checkFlag(vip, r),
 				"%s is not imported: it is not a plain test of a URL or port of its own host or floating address; %s", t.Name, addCheck)
 			others = append(others, t)
