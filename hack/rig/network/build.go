@@ -102,17 +102,17 @@ func (h Host) cabling() []string {
 	if h.SecondRack {
 		lan = rackBridge
 	}
-	switch {
-	case h.Management != "":
+	if h.Remote {
+		lan = remoteBridge
+	}
+	if h.Management != "" {
 		if h.Uplink == "" {
 			connect(nodePort, lan, "eth0 address "+h.MAC)
 		} else {
 			commands = append(commands, h.uplinkCabling(lan)...)
 		}
 		connect(managementPort, managementBridge, "eth1 address 52:54:00:99"+h.MAC[11:])
-	case h.Remote:
-		connect(hostPort, remoteBridge, "eth0 address "+h.MAC)
-	default:
+	} else {
 		connect(hostPort, lan, "eth0 address "+h.MAC)
 	}
 	if len(h.Back) > 0 {

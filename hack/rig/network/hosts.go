@@ -62,7 +62,7 @@ type Host struct {
 	Uplink Uplink
 	// Addresses belong to eth0, and include the prefix length.
 	Addresses []string
-	// Management is the address of eth1 with its prefix length. It is empty unless the host is a node.
+	// Management is the address of eth1 with its prefix length. Only nodes and workstations have one.
 	Management string
 	// SeparateManagement makes Management the node's InternalIP, instead of its address on the VIPs' network.
 	SeparateManagement bool
@@ -131,6 +131,24 @@ func Director(n int) Host { return node(fmt.Sprintf("director%d", n), 20+n) }
 
 // Worker returns the node workerN, for N from 1 to 9. Its addresses end in 30+N.
 func Worker(n int) Host { return node(fmt.Sprintf("worker%d", n), 30+n) }
+
+// Workstation returns a client that also reaches the API server, for N from 40 to 99. Its addresses end in N.
+func Workstation(n int) Host {
+	host := node(fmt.Sprintf("desk%d", n), n)
+	host.Setup = []string{"route replace default via 192.168.11.1", "route add default via fd00:11::1"}
+	return host
+}
+
+// BehindRouter moves a host from the LAN to the network of Far.
+func (h Host) BehindRouter() Host {
+	h.Remote = true
+	h.Addresses = []string{strings.Replace(h.Addresses[0], "11", "12", 1), strings.Replace(h.Addresses[1], "11", "12", 1)}
+	h.Setup = []string{"route replace default via 192.168.12.1", "route add default via fd00:12::1"}
+	return h
+}
+
+// SwitchPort returns the name of the bridge port that leads to a node's eth0.
+func (h Host) SwitchPort() string { return nodePort + h.Name }
 
 func node(name string, n int) Host {
 	host := Plain(name, n)

@@ -54,6 +54,12 @@ func Long(t *testing.T) {
 	}
 }
 
+// SelectsLong reports whether the flags select a long top-level test. TestMain may call it before Main.
+func SelectsLong(test string) bool {
+	flag.Parse()
+	return *all && selectsAny(flag.Lookup("test.run").Value.String(), []string{test})
+}
+
 // Previous returns the path of a program of the last release. It skips the test without the flag -previous.
 func Previous(t *testing.T, program string) string {
 	t.Helper()
@@ -75,6 +81,8 @@ type Options struct {
 	File string
 	// Kubectl and KubeProxy add those programs to network.BinDir.
 	Kubectl, KubeProxy bool
+	// Plugin adds kubectl-lvs.
+	Plugin bool
 	// SIPp lets the function Debian run sipp.
 	SIPp bool
 	// Systemd is a regular expression for the names of the tests that call BootSystemd or StartDHCP. A run
@@ -129,7 +137,7 @@ func runInGuest(ctx context.Context, options Options) (code int, err error) {
 		}
 	}
 	r, err := rig.Start(ctx, rig.Config{
-		Product: *product, Commands: []string{"director", "realserver", "manager"}, Tools: []string{"./hack/lab/responder"},
+		Product: *product, Commands: options.commands(), Tools: []string{"./hack/lab/responder"},
 		Files: files, Kernel: choice, MemoryMiB: 3072, CoarseTimers: true, VirtualTime: options.VirtualTime || *virtual,
 		Env: rig.EmulationEnv(), Progress: os.Stdout, Native: native, Systemd: systemd,
 	})
@@ -150,6 +158,14 @@ func runInGuest(ctx context.Context, options Options) (code int, err error) {
 		err = fmt.Errorf("%w\n%s", err, r.Console())
 	}
 	return code, err
+}
+
+func (o Options) commands() []string {
+	commands := []string{"director", "realserver", "manager"}
+	if o.Plugin {
+		return append(commands, "kubectl-lvs")
+	}
+	return commands
 }
 
 func (o Options) addFiles(ctx context.Context, files map[string]string) (err error) {
