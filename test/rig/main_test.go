@@ -19,7 +19,14 @@ import (
 const checkpointDelay = 3 * time.Second
 
 func TestMain(m *testing.M) {
-	rigtest.Main(m, rigtest.Options{File: "../released/testdata", Kubectl: true, Systemd: "Systemd|Networkd|NetworkManager|Firewalld|UFW"})
+	firstHour := rigtest.SelectsLong("TestFirstHour")
+	rigtest.Main(m, rigtest.Options{
+		File:      "../released/testdata",
+		Kubectl:   true,
+		KubeProxy: firstHour,
+		Plugin:    firstHour,
+		Systemd:   "Systemd|Networkd|NetworkManager|Firewalld|UFW",
+	})
 }
 
 // wantNoFailures fails the test unless requests were sent and all were answered.
