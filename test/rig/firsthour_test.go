@@ -100,6 +100,8 @@ func runTrial(c *trial) {
 		c.stage(c)
 	}
 	wantClient(c)
+	// A resolution that is still pending would fail the trace's connection without another request.
+	c.sh(c.desk.Name, "ip neigh flush dev eth0 nud incomplete")
 	wantWhy(c)
 	command := wantTrace(c)
 	switch {
