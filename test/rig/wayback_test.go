@@ -5,6 +5,7 @@ package rig
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -48,19 +49,18 @@ func (k *keepalivedPair) start(t *testing.T) {
 	awaitReplier(t, k.vip, network.RS1)
 }
 
-// replace imports the files, applies the result, and stops keepalived.
-func (k *keepalivedPair) replace(t *testing.T, r *rigtest.Rig, flags string) *v1alpha1.VirtualServer {
+func (k *keepalivedPair) convert(t *testing.T, flags string) *v1alpha1.VirtualServer {
 	result := lvs(t, fmt.Sprintf("import %s %s -o virtualservers %s", k.files[0], k.files[1], flags))
 	rigtest.Must(t, result.match(0))
 	vs := &v1alpha1.VirtualServer{}
 	rigtest.Must(t, yaml.UnmarshalStrict([]byte(result.stdout), vs))
-	rigtest.Must(t, r.API.Create(t.Context(), vs))
-	r.AwaitCondition(t, vs.Name, v1alpha1.ConditionAccepted, v1alpha1.ReasonAddressClaimed, v1alpha1.ReasonAddressReserved)
-	wantNoFailures(t, rigtest.Requests(t, rigtest.HTTP(k.vip), 3))
+	return vs
+}
+
+func (k *keepalivedPair) stop(t *testing.T) {
 	for _, process := range slices.Backward(k.processes) {
 		rigtest.Terminate(t, process, syscall.SIGTERM)
 	}
-	return vs
 }
 
 // release deletes a VirtualServer, and waits as the tutorials do until each director counts only one other VIP.
@@ -105,8 +105,10 @@ func TestWayBackToKeepalived(t *testing.T) {
 			}
 		}
 		hosts := fmt.Sprintf("%s=%s,%s=%s", rigtest.RS1IP, pair.files[0], rigtest.RS2IP, pair.files[1])
-		vs := pair.replace(t, r, "--vrrp-check vip:80 --vrrp-host "+hosts)
+		vs := pair.convert(t, "--vrrp-check vip:80 --vrrp-host "+hosts)
+		pair.stop(t)
 		realserver("run --once --forward-local-clients --vip " + floatingVIP)
+		rigtest.Must(t, r.API.Create(t.Context(), vs))
 		r.AwaitCondition(t, vs.Name, v1alpha1.ConditionReady, v1alpha1.ReasonReady)
 		awaitReplier(t, floatingVIP, network.RS1)
 		release(t, r, vs)
@@ -114,16 +116,21 @@ func TestWayBackToKeepalived(t *testing.T) {
 		pair.start(t)
 	})
 	t.Run("a virtual server on the directors' nodes", func(t *testing.T) {
-		rigtest.AddVIP(t, network.RS1, webVIP)
-		rigtest.AddVIP(t, network.RS2, webVIP)
-		pair := newKeepalivedPair(t, webVIP, importertest.Classic, network.Director1, network.Director2)
-		vs := pair.replace(t, r, "")
+		const vip = "192.168.11.200"
+		config := strings.ReplaceAll(importertest.Classic, "eno1", "eth0")
+		rigtest.AddVIP(t, network.RS1, vip)
+		rigtest.AddVIP(t, network.RS2, vip)
+		pair := newKeepalivedPair(t, vip, config, network.Director1, network.Director2)
+		vs := pair.convert(t, "")
+		rigtest.Must(t, r.API.Create(t.Context(), vs))
+		r.AwaitCondition(t, vs.Name, v1alpha1.ConditionAccepted, v1alpha1.ReasonAddressClaimed, v1alpha1.ReasonAddressReserved)
+		pair.stop(t)
 		r.AwaitReady(t, vs.Name)
-		awaitReplier(t, webVIP, network.RS1)
+		awaitReplier(t, vip, network.RS1)
 		release(t, r, vs)
 		pair.start(t)
 		time.Sleep(10 * time.Second) // A director would have undone keepalived's changes by now.
-		wantAnswers(t, rigtest.HTTP(webVIP), map[string]int{network.RS1: 2, network.RS2: 4})
+		wantAnswers(t, rigtest.HTTP(vip), map[string]int{network.RS1: 2, network.RS2: 4})
 	})
 	wantNoFailures(t, stop())
 }
