@@ -59,7 +59,7 @@ func tryUDPFlow(c *trial, address string) error {
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	rigtest.Must(c.t, conn.SetDeadline(time.Now().Add(attemptTimeout)))
 	for range datagrams {
 		if _, err := conn.Write([]byte("hello")); err != nil {
