@@ -64,10 +64,11 @@ func (k *keepalivedPair) stop(t *testing.T) {
 }
 
 // release deletes a VirtualServer, and waits as the tutorials do until each director counts only one other VIP.
+// Directors keep a withdrawn VIP in the kernel for a minute.
 func release(t *testing.T, r *rigtest.Rig, vs *v1alpha1.VirtualServer) {
 	rigtest.Must(t, r.API.Delete(t.Context(), vs))
 	for _, node := range r.Directors {
-		rigtest.Eventually(t, time.Minute, func() error {
+		rigtest.Eventually(t, 90*time.Second, func() error {
 			if counts := node.DirectorStatus(t).Counts; counts == nil || counts.VirtualIPs != 1 {
 				return fmt.Errorf("%s counts %+v", node, counts)
 			}
