@@ -86,6 +86,7 @@ func TestOnlyConnectionsCountAsTests(t *testing.T) {
 		s.vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodNAT
 		s.probes["a"].Servers[0].Direct = telemetry.Accepted
 	}
+	masqueraded := func(s *site) { s.vs.Spec.NAT = &v1alpha1.NAT{ClientAddress: v1alpha1.ClientAddressMasqueraded} }
 	marked := func(s *site) { s.ports["a"].Marked = true }
 	wantResults(t, []siteCase{
 		{"two directors", []change{withPod}, "ok", "192.0.2.1:80/TCP answers from b."},
@@ -96,6 +97,9 @@ func TestOnlyConnectionsCountAsTests(t *testing.T) {
 		{"UDP to pods", []change{withPod, overUDP}, "ok", "last hop untested"},
 		{"UDP flows", []change{overUDP, used}, "ok", "return path untested"},
 		{"NAT on one network", []change{nat, silentThrough}, "ok", "no connection tested"},
+		{"with masquerading", []change{nat, masqueraded, silentThrough}, "NoReply", ""},
+		{"for a client on that network", []change{nat, fromClient("192.0.2.77"), silentThrough}, "NoReply", ""},
+		{"while such clients fail", []change{nat, halfOpen(0, 5), silentThrough}, "NoReply", ""},
 		{"a marked service", []change{marked}, "ok", "no connection tested"},
 		{"one routed attempt", []change{halfOpen(1, 0)}, "ok", "router recently completed 0 of 1"},
 		{"one local attempt", []change{halfOpen(0, 1)}, "ok", "return path untested"},
