@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"time"
@@ -17,10 +15,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
-	"github.com/lvs-operator/lvs-operator/hack/lab/cache"
+	"github.com/lvs-operator/lvs-operator/hack/deploy"
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
-	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
-	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
 	"github.com/lvs-operator/lvs-operator/hack/load"
 	"github.com/lvs-operator/lvs-operator/hack/waiting"
 )
@@ -34,45 +30,8 @@ const (
 	bootTime = 20 * time.Second
 )
 
-const birdConfig = `router id 192.168.11.1;
-protocol device {}
-protocol kernel { ipv4 { export all; }; merge paths on; }
-template bgp node { local as 64512; passive; hold time 3; error wait time 1, 5; ipv4 { import all; export none; }; }
-`
-
-// startRouter runs BIRD on the lab's router until the returned function is called.
-func (b *bench) startRouter(ctx context.Context, dir string) (stop func(), err error) {
-	cached, err := cache.Default()
-	if err != nil {
-		return nil, err
-	}
-	bird, err := machine.UnpackProgram(ctx, cached, "bird2", "/usr/sbin/bird", b.out, "birdc")
-	if err != nil {
-		return nil, err
-	}
-	config, file := birdConfig, filepath.Join(dir, "bird.conf")
-	for _, n := range b.lab.Config().Nodes() {
-		config += fmt.Sprintf("protocol bgp from node { neighbor %s as 64513; }\n", n.LAN.Addr())
-	}
-	// The router hashes addresses and ports. Policy 1 would use the random hash of the client's socket.
-	_, err = b.lab.Output(ctx, cluster.Router, "sh", "-ec", "cd /proc/sys/net/ipv4; echo 0x37 >fib_multipath_hash_fields; echo 3 >fib_multipath_hash_policy")
-	if err := errors.Join(err, os.WriteFile(file, []byte(config), 0o644)); err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	exited := make(chan struct{})
-	go func() {
-		defer close(exited)
-		command := append(bird.Command(bird.Dir), "-f", "-c", file, "-s", filepath.Join(dir, "bird.ctl"))
-		if code, err := b.lab.Exec(ctx, cluster.Router, command, wire.Streams{Stdout: b.out, Stderr: b.out}); ctx.Err() == nil {
-			fmt.Fprintln(b.out, "BIRD has exited:", code, err)
-		}
-	}()
-	return func() { cancel(); <-exited }, nil
-}
-
 func (b *bench) compareBGP(ctx context.Context, balancers []balancer, commit, dir, page string) error {
-	stop, err := b.startRouter(ctx, dir)
+	stop, err := deploy.BIRD{Lab: b.lab, Dir: dir, Output: b.out}.Start(ctx)
 	if err != nil {
 		return err
 	}
