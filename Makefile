@@ -48,6 +48,7 @@ E2E = $(GO) test -tags e2e -count=1 -parallel 3
 # Parts can run at the same time, each in a lab with a name of its own.
 LAB ?= e2e
 LAB_FLAGS = -lab $(LAB) $(if $(SLOWDOWN),-slowdown $(SLOWDOWN)) $(if $(FLOW_CACHE),-flow-cache)
+PLUGIN_FLAGS = $(LAB_FLAGS) -product '$(PRODUCT)' $(if $(DEFAULT_VALUES),-default-values)
 RIG = $(GO) test -tags rig -count=1 -parallel 3
 # In virtual time, a timeout also counts the idle time that the guest skips. All scenarios take over 5 such hours.
 VIRTUAL_TIMEOUT = 10h
@@ -250,12 +251,12 @@ e2e-tutorials:
 e2e-kubeadm:
 	$(E2E) -timeout 90m -v ./test/kubeadm
 e2e-cilium:
-	$(E2E) -tags e2e,plugins -timeout 90m -v -run TestCilium ./test/e2e -args $(LAB_FLAGS) -product '$(PRODUCT)'
+	$(E2E) -tags e2e,plugins -timeout 90m -v -run TestCilium ./test/e2e -args $(PLUGIN_FLAGS)
 e2e-calico:
-	$(E2E) -tags e2e,plugins -timeout 60m -v -run TestCalico ./test/e2e -args $(LAB_FLAGS) -product '$(PRODUCT)' -calico '$(abspath $(CALICO))'
+	$(E2E) -tags e2e,plugins -timeout 60m -v -run TestCalico ./test/e2e -args $(PLUGIN_FLAGS) -calico '$(abspath $(CALICO))'
 e2e-rollback:
 	rm -rf out/from && mkdir -p out/from && git archive $(ROLLBACK_TO) | tar -x -C out/from
-	$(E2E) -tags e2e,rollback -timeout 60m -v -run TestRollback ./test/e2e -args $(LAB_FLAGS) -from out/from
+	$(E2E) -tags e2e,rollback -timeout 60m -v -run 'TestRollback/$(RUN)' ./test/e2e -args $(LAB_FLAGS) -from out/from
 e2e-update: e2e-rollback ## Upgrade from earlier versions (FROM) and roll back (ROLLBACK_TO), under load.
 	rm -rf out/from && mkdir -p out/from && git archive $(FROM) | tar -x -C out/from
 	$(E2E) -timeout 60m -run 'TestE2E/^update$$' ./test/e2e -args $(LAB_FLAGS) -from out/from

@@ -14,20 +14,19 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
+const cacheValue = "flowCache.enabled=true"
+
 // withCache adds the value for the flag -flow-cache.
 func withCache(values []string) []string {
 	if *flowCache {
-		return append(slices.Clip(values), "flowCache.enabled=true")
+		return append(slices.Clip(values), cacheValue)
 	}
 	return values
 }
 
-// awaitFlowCache waits until the cache of director1 is attached or has another of the reasons, if the flag enables it.
+// awaitFlowCache waits until the cache of director1 is attached or has another of the reasons.
 func (s *suite) awaitFlowCache(t *testing.T, reasons ...string) {
 	t.Helper()
-	if !*flowCache {
-		return
-	}
 	await(t, 2*time.Minute, func() string {
 		var node v1alpha1.RealServerNode
 		noError(t, s.api.Get(t.Context(), client.ObjectKey{Name: director1}, &node))

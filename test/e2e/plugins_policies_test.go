@@ -49,8 +49,8 @@ func (p *pluginSite) enforcesIPBlock(t *testing.T) {
 // treatsPodsLikeMetalLB compares with Services that are left to the cluster's service proxy, as MetalLB
 // leaves all of its Services.
 func (p *pluginSite) treatsPodsLikeMetalLB(t *testing.T) {
-	noError(t, p.deployment.Install(t.Context(), append(pluginValues, "services.internalClients=ClusterProxy")...))
-	defer func() { noError(t, p.deployment.Install(t.Context(), pluginValues...)) }()
+	noError(t, p.deployment.Install(t.Context(), append(pluginValues(), "services.internalClients=ClusterProxy")...))
+	defer func() { noError(t, p.deployment.Install(t.Context(), pluginValues()...)) }()
 	var ours, references []string
 	all := map[string]string{}
 	for _, node := range pluginNodes {

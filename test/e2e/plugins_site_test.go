@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -29,8 +30,19 @@ const exampleVIP = "192.168.11.200"
 // director2 is not in the pool until the power cut.
 var pluginNodes = []string{director1, director2}
 
+// recommendedValues are those of the README.
+var recommendedValues = []string{cacheValue, "services.internalClients=Auto", "pool.ipvs.tcpTimeout=3h"}
+
+var defaultValues = flag.Bool("default-values", false, "test the network plugins with the chart's defaults instead of the recommended values")
+
 // pluginValues has a long Lease, because a starting plugin starves its node.
-var pluginValues = append([]string{serviceRange, "pool.election.leaseDuration=10s"}, egressValues...)
+func pluginValues() []string {
+	values := append([]string{serviceRange, "pool.election.leaseDuration=10s"}, egressValues...)
+	if *defaultValues {
+		return withCache(values)
+	}
+	return append(values, recommendedValues...)
+}
 
 // pluginSite is a lab with a real network plugin. Each node has a server pod and a client pod.
 type pluginSite struct {
@@ -61,7 +73,7 @@ func newPluginSite(t *testing.T, plugin *cluster.Plugin) *pluginSite {
 	nodes.Workers = 0
 	nodes.MemoryMiB = 4096
 	nodes.Plugin = plugin
-	p.suite = newSuite(t, nodes, pluginValues...)
+	p.suite = newSuite(t, nodes, pluginValues()...)
 	tools := newToolchain(t)
 	tools.Root = p.deployment.Root
 	noError(t, tools.Own(t.Context(), "./cmd/kubectl-lvs", p.kubectlLVS))

@@ -68,7 +68,9 @@ var (
 )
 
 func (p *pluginSite) servesAllClients(t *testing.T) {
-	p.awaitFlowCache(t, v1alpha1.ReasonOtherDataPlane)
+	if slices.Contains(pluginValues(), cacheValue) {
+		p.awaitFlowCache(t, v1alpha1.ReasonOtherDataPlane)
+	}
 	want := map[string]string{httpAddress(exampleVIP): "rs"}
 	seen := map[string]string{}
 	for _, service := range p.services {

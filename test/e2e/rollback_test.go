@@ -3,16 +3,13 @@
 package e2e
 
 import (
-	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
@@ -23,6 +20,7 @@ import (
 const (
 	rollbackVIP, rollbackVIP6 = "192.168.11.200", "fd00:11::200"
 	natVIP, natGateway        = "192.168.11.201", "192.168.11.254"
+	checkedVIP                = "192.168.11.202"
 	// rollbackRate is the number of new connections per second to each VIP.
 	rollbackRate = 5
 )
@@ -33,36 +31,48 @@ func TestRollback(t *testing.T) {
 	if *from == "" {
 		t.Fatal("-from must name the source tree of an earlier version")
 	}
+	t.Run("lone", func(t *testing.T) { upgradeAndRollBack(t, 1) })
+	t.Run("pair", func(t *testing.T) { upgradeAndRollBack(t, 2) })
+}
+
+func upgradeAndRollBack(t *testing.T, directors int) {
 	nodes := cluster.Defaults(*labName)
-	values := []string{serviceRange, "pool.gateways[0].address=" + natGateway}
+	nodes.Directors = directors
+	values := append([]string{serviceRange, "pool.gateways[0].address=" + natGateway}, egressValues...)
 	s := newSuite(t, nodes, values...)
-	s.labelDirector2(t, new("true"))
+	if directors > 1 {
+		s.labelDirector2(t, new("true"))
+	}
+	// The router's cache would otherwise hide a VIP for which no node answers.
+	s.run(t, cluster.Router, "sh", "-ec", "cd /proc/sys/net; echo 2 | tee ipv[46]/neigh/eth0/base_reachable_time ipv[46]/neigh/eth0/delay_first_probe_time")
 	next, err := deploy.New(t.Context(), s.lab, os.Stdout)
 	noError(t, err)
 	addresses := s.serveEachMethod(t)
-	s.awaitPair(t)
-	noError(t, deploy.AwaitConnectionSync(t.Context(), s.api))
+	s.awaitAllDirectors(t)
+	mail := s.newEgressSite(t, "web")
+	callers := mail.callFromVIP(t, director1, worker)
 	wantOpen := s.holdAll(t, cluster.Far, addresses...)
 	earlier := s.awaitImage(t, func(string) bool { return true })
 
 	s.wantNoFailure(t, "upgrade", addresses, func() {
-		noError(t, next.Install(t.Context(), slices.Concat(withCache(values), egressValues, []string{"crds.enabled=true"})...))
+		noError(t, next.Install(t.Context(), append(withCache(values), "crds.enabled=true")...))
 		s.awaitImage(t, func(image string) bool { return image != earlier })
 	})
 	wantOpen()
-	// Only the chart's Job can have added egress to the CRDs. It stays enabled during the rollback.
-	mail := s.newEgressSite(t, "web")
-	wantEchoes(t, mail.callFromVIP(t, director1, worker))
+	callers = append(callers, mail.callFromVIP(t, director1, worker)...)
+	wantEchoes(t, callers)
+	// Only the chart's Job can have added this type of check to the CRDs.
+	s.createReady(t, newVirtualServer("checked", checkedVIP, func(spec *v1alpha1.VirtualServerSpec) {
+		spec.HealthChecks[0].Type = v1alpha1.HealthCheckVIP
+		spec.HealthChecks[0].Port = 80
+	}))
 	s.wantNoFailure(t, "rollback", addresses, func() {
 		noError(t, next.Helm(t.Context(), "rollback", deploy.Release, "--namespace", deploy.Namespace))
 		s.awaitImage(t, func(image string) bool { return image == earlier })
 	})
 	wantOpen()
-	for _, node := range []string{director1, worker} {
-		if mail.call(t, "web", node).source == mail.vip {
-			t.Errorf("%s still translates to the VIP", node)
-		}
-	}
+	wantEchoes(t, append(callers, mail.callFromVIP(t, worker)...))
+	s.awaitCondition(t, "checked", v1alpha1.ConditionAccepted, v1alpha1.ReasonInvalid)
 
 	// The earlier version must also be able to add VIPs, and to remove those that this one has changed.
 	added := loadBalancer("added", 80, intstr.FromInt32(cniPort), map[string]string{"kind": "web"})
@@ -70,6 +80,17 @@ func TestRollback(t *testing.T) {
 	s.awaitAnswers(t, outsideClient(cluster.Far), map[string]string{httpAddress(s.awaitAddress(t, added)): "web-"})
 	noError(t, s.api.Delete(t.Context(), s.virtualServer(t, "direct")))
 	await(t, 3*time.Minute, func() string { return s.run(t, director1, "ip", "route", "show", "table", "local", rollbackVIP) })
+}
+
+// awaitAllDirectors waits until a restart of any director should go unnoticed.
+func (s *suite) awaitAllDirectors(t *testing.T) {
+	if s.lab.Config().Directors == 1 {
+		s.awaitDirector(t, director1)
+		s.awaitDirectorCondition(t, director1, v1alpha1.ConditionKernelAnswers, v1alpha1.ReasonAlone)
+		return
+	}
+	s.awaitPair(t)
+	noError(t, deploy.AwaitConnectionSync(t.Context(), s.api))
 }
 
 // serveEachMethod creates VirtualServers with direct routing and NAT, and Services with both traffic
@@ -120,9 +141,10 @@ func (s *suite) wantNoFailure(t *testing.T, name string, addresses []string, eve
 		})
 	}
 	event()
-	s.awaitFlowCache(t)
-	s.awaitPair(t)
-	noError(t, deploy.AwaitConnectionSync(t.Context(), s.api))
+	if *flowCache {
+		s.awaitFlowCache(t)
+	}
+	s.awaitAllDirectors(t)
 	for address, stop := range stops {
 		sum := stop()
 		t.Logf("%s, %s: %d of %d requests failed", name, address, sum.Failed, sum.Requests)
@@ -133,31 +155,4 @@ func (s *suite) wantNoFailure(t *testing.T, name string, addresses []string, eve
 	if t.Failed() {
 		s.dumpState(t)
 	}
-}
-
-// runningImages returns the distinct images of the operator's pods, with "" for a pod that is not ready.
-func (s *suite) runningImages(t *testing.T) (images []string) {
-	var pods corev1.PodList
-	noError(t, s.api.List(t.Context(), &pods, client.InNamespace(deploy.Namespace)))
-	for _, pod := range pods.Items {
-		images = append(images, pod.Spec.Containers[0].Image)
-		if len(pod.Status.ContainerStatuses) == 0 || !pod.Status.ContainerStatuses[0].Ready {
-			images = append(images, "")
-		}
-	}
-	slices.Sort(images)
-	return slices.Compact(images)
-}
-
-// awaitImage waits until all of the operator's pods are ready with one accepted image, and returns it.
-func (s *suite) awaitImage(t *testing.T, accept func(string) bool) string {
-	var images []string
-	await(t, 10*time.Minute, func() string {
-		images = s.runningImages(t)
-		if len(images) != 1 || !accept(images[0]) {
-			return fmt.Sprintf("the pods run %q", images)
-		}
-		return ""
-	})
-	return images[0]
 }

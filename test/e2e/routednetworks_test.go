@@ -163,7 +163,9 @@ func worksWithFlannel(t *testing.T, s *suite) {
 	}
 	s.withEachFlannelBackend(t, func(t *testing.T) {
 		sharesEvenly(t, s)
-		s.awaitFlowCache(t)
+		if *flowCache {
+			s.awaitFlowCache(t)
+		}
 		s.requestFromNodes(t, "with Flannel")
 	})
 }

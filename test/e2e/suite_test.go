@@ -181,7 +181,9 @@ func newLab(t *testing.T, nodes cluster.Config) *suite {
 // newSuite starts a lab and installs the chart with the given Helm values.
 func newSuite(t *testing.T, nodes cluster.Config, values ...string) *suite {
 	ctx, s := t.Context(), newLab(t, nodes)
-	s.labelDirector2(t, nil)
+	if nodes.Directors > 1 {
+		s.labelDirector2(t, nil)
+	}
 	var err error
 	if s.deployment, err = deploy.NewOf(ctx, cmp.Or(*from, *product), s.lab, os.Stdout); err != nil {
 		t.Fatal(err)
