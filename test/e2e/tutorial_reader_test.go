@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
 	"github.com/lvs-operator/lvs-operator/test/readme"
@@ -22,13 +23,14 @@ import (
 // faster to import than that of make image; TestRelease imports a complete one.
 var standIns = map[string]string{
 	"ssh":  `node=$1; shift 2; exec lab --name "$LAB" exec -i "$node" -- "$@"`,
-	"curl": `exec lab --name "$LAB" exec client -- "$REAL_CURL" "$@"`,
+	"curl": `exec lab --name "$LAB" exec "$CLIENT" -- "$REAL_CURL" "$@"`,
 	"go":   `exec "$REAL_GO" -C "$CHECKOUT" "$@"`,
 	"make": `mkdir -p out; cp "$CHECKOUT/out/lab-image.tar" out/image.tar`,
 }
 
 var (
-	fencedBlock = regexp.MustCompile("(?ms)^```([a-z ]+)\n(.*?)^```")
+	fencedBlock     = regexp.MustCompile("(?ms)^```([a-z ]+)\n(.*?)^```")
+	indentedCommand = regexp.MustCompile(`(?m)^ {4,}(helm|kubectl) .*`)
 	// query matches the commands that a reader repeats until they show the expected state.
 	query = regexp.MustCompile(`^kubectl (get|wait) |curl `)
 	age   = regexp.MustCompile(` (\d+[ms])+$`)
@@ -51,7 +53,8 @@ func (s *suite) newReader(t *testing.T, page string) *reader {
 	noError(t, err)
 	r := &reader{unread: string(text), dir: t.TempDir()}
 	r.env = append(os.Environ(),
-		"PATH="+bin+":"+os.Getenv("PATH"), "GOBIN="+bin, "CHECKOUT="+root, "LAB="+*labName, "KUBECONFIG="+s.lab.Kubeconfig())
+		"PATH="+bin+":"+os.Getenv("PATH"), "GOBIN="+bin, "CHECKOUT="+root, "LAB="+*labName, "KUBECONFIG="+s.lab.Kubeconfig(),
+		"CLIENT="+cluster.Client)
 	for _, name := range []string{"charts", "config"} {
 		noError(t, os.CopyFS(filepath.Join(r.dir, name), os.DirFS(filepath.Join(root, name))))
 	}

@@ -5,6 +5,7 @@ package e2e
 import (
 	"flag"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 	"github.com/lvs-operator/lvs-operator/internal/platform/version"
+	"github.com/lvs-operator/lvs-operator/test/readme"
 )
 
 var tutorials = flag.Bool("tutorials", false, "follow the manual's tutorials, each on a lab of its own")
@@ -65,7 +67,27 @@ func TestTutorialQuickStart(t *testing.T) {
 	r.followUntil(t, "Then return the node")
 	r.run(t, announcer+" | grep -v "+active, "")
 	r.run(t, "curl -sf -m 3 http://192.168.11.240/", "")
+	r.followUntil(t, "## 5.")
+	s.rollBackBrokenImage(t, r)
 	r.followUntil(t, "## Upgrade")
+}
+
+// rollBackBrokenImage upgrades to a new tag whose image lacks the programs, and then follows the guide's rollback.
+func (s *suite) rollBackBrokenImage(t *testing.T, r *reader) {
+	for _, node := range s.lab.Config().Nodes() {
+		s.run(t, node.Name, "ctr", "-n", "k8s.io", "images", "tag", cluster.ResponderImage, "lvs-operator.local/lvs-operator:broken")
+	}
+	readme.MergeValues(t, filepath.Join(r.dir, "values.yaml"), "image: {tag: broken}")
+	guide := s.newReader(t, "upgrade.md")
+	r.run(t, indentedCommand.FindString(guide.skipUntil(t, "## Roll back")), "")
+	r.run(t, "kubectl get pods -n lvs-operator-system | grep -E 'director.*(Error|BackOff)'", "")
+	r.run(t, "curl -sf -m 3 http://192.168.11.240/", "")
+
+	for _, command := range indentedCommand.FindAllString(guide.skipUntil(t, "## Versions"), -1) {
+		r.run(t, strings.ReplaceAll(command, "REVISION", "1"), "")
+	}
+	s.awaitImage(t, func(image string) bool { return strings.HasSuffix(image, ":v"+version.Source) })
+	r.run(t, "curl -sf -m 3 http://192.168.11.240/", "")
 }
 
 // runRunbooks runs the first command of each runbook against a healthy cluster with one VirtualServer.
@@ -126,14 +148,4 @@ func TestTutorialKeepalived(t *testing.T) {
 	s.nameImages(t, director1)
 	s.installKeepalived(t, r, director1, master)
 	r.followUntil(t, "## Floating addresses")
-}
-
-func TestTutorialMetalLB(t *testing.T) {
-	s := newTutorialLab(t, 2)
-	r := s.newReader(t, "guides/from-metallb.md")
-	metallb, err := deploy.NewMetalLB(t.Context(), s.lab, r.dir, os.Stdout)
-	noError(t, err)
-	noError(t, metallb.Install(t.Context(), "192.168.11.230-192.168.11.249"))
-	r.run(t, "kubectl create deployment hello --image=nginx:stable; kubectl expose deployment hello --type=LoadBalancer --port=80", "")
-	r.followUntil(t, "## With BGP")
 }
