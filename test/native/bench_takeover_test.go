@@ -54,34 +54,50 @@ func cutInTurn(t *testing.T, segments []*segment, rounds int, rest time.Duration
 			sleepBetween(0, 50*ms)
 			times[s.layout] = append(times[s.layout], s.powerCut(t))
 		}
+		// No real node reboots so fast that it finds its own Lease and resumes.
+		together(t, segments, func(s *segment) { s.awaitLease(t) })
 		together(t, segments, func(s *segment) { s.reboot(t) })
 	}
 	return times
 }
 
+// TestBenchTakeoverSettings measures one heartbeat interval at a time. The directors of both would saturate two slow cores.
 func TestBenchTakeoverSettings(t *testing.T) {
 	rigtest.Long(t)
-	settings := []layout{
-		{}, {heartbeat: 50 * ms}, {heartbeat: 50 * ms, keepalived: true}, {heartbeat: 10 * ms}, {heartbeat: 10 * ms, keepalived: true},
-	}
-	// Each setting has one idle segment, and two that share the power cuts.
+	results := newTable("System and heartbeat")
+	t.Run("50ms", func(t *testing.T) {
+		compareSettings(t, results, layout{}, layout{heartbeat: 50 * ms}, layout{heartbeat: 50 * ms, keepalived: true})
+	})
+	t.Run("10ms", func(t *testing.T) {
+		compareSettings(t, results, layout{heartbeat: 10 * ms}, layout{heartbeat: 10 * ms, keepalived: true})
+	})
+	results.publish(t, "takeover-settings", "bench-takeover")
+}
+
+// compareSettings gives each setting one idle segment, and two that share the power cuts.
+func compareSettings(t *testing.T, results *table, settings ...layout) {
 	segments := newSegments(t, slices.Repeat(settings, 3)...)
 	idle := segments[:len(settings)]
 	for _, s := range idle {
 		s.observe(t)
 		s.moves = 0
 	}
-	start := time.Now()
+	// False takeovers are counted for a fixed time, however long the power cuts take.
+	period := time.Duration(*cuts) * 3 * time.Second
+	counted := make(chan struct{})
+	timer := time.AfterFunc(period, func() {
+		defer close(counted)
+		for _, s := range idle {
+			s.observe(t)
+		}
+	})
+	defer timer.Stop()
 	times := cutInTurn(t, segments[len(settings):], *cuts/2, 100*ms)
-	time.Sleep(time.Until(start.Add(time.Duration(*cuts) * 3 * time.Second)))
-	results := newTable("System and heartbeat")
-	column := fmt.Sprintf("False takeovers in %.0f min", time.Since(start).Minutes())
+	<-counted
 	for _, s := range idle {
-		s.observe(t)
 		results.setDistribution(s.String(), times[s.layout])
-		results.set(s.String(), column, "%d", s.moves)
+		results.set(s.String(), fmt.Sprintf("False takeovers in %.0f min", period.Minutes()), "%d", s.moves)
 	}
-	results.publish(t, "takeover-settings", "bench-takeover")
 }
 
 // TestBenchTakeoverVersions shows whether a change has slowed the usual takeover. The manual does not publish it.

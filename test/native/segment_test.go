@@ -269,6 +269,20 @@ func (s *segment) powerCut(t *testing.T) (took time.Duration) {
 	return took
 }
 
+// awaitLease waits until the active director holds the Lease.
+func (s *segment) awaitLease(t *testing.T) {
+	t.Helper()
+	if s.keepalived {
+		return
+	}
+	rigtest.Eventually(t, time.Minute, func() error {
+		if holder := *s.lease(t).HolderIdentity; holder != s.active.Name {
+			return fmt.Errorf("%s announces, but %q holds the Lease", s.active, holder)
+		}
+		return nil
+	})
+}
+
 // reboot restarts the frozen nodes.
 func (s *segment) reboot(t *testing.T) {
 	t.Helper()
