@@ -18,6 +18,11 @@ import (
 // roundTimeout limits a round, not counting its event.
 const roundTimeout = 8 * time.Minute
 
+var (
+	errMixed   = errors.New("a page cannot combine the results of several commits or machines; --fresh, or FRESH=1 with make, starts over")
+	errStarved = errors.New("the machine was too busy for the client to keep its request rate")
+)
+
 // compare runs the remaining rounds and reports all results, even if it is interrupted. A round that
 // cannot be measured gets a row with its error, and makes compare fail at the end, without publishing.
 func compare(ctx context.Context, o options, out io.Writer) error {
@@ -31,7 +36,7 @@ func compare(ctx context.Context, o options, out io.Writer) error {
 	if len(remaining) > 0 {
 		err = runRounds(ctx, o, remaining, results, out)
 	}
-	if len(results.rows) == 0 {
+	if len(results.rows) == 0 || errors.Is(err, errMixed) {
 		return err
 	}
 	fmt.Fprintf(out, "\n%s\nThe results are in %s.\n", report(results.rows), o.out)
@@ -47,7 +52,7 @@ func compare(ctx context.Context, o options, out io.Writer) error {
 // publish writes the report into a page, unless its rows are not comparable.
 func publish(page string, rows []row) error {
 	if _, mixed := originOf(rows); mixed {
-		return errors.New("the results combine several commits or machines, so the page is unchanged; --fresh starts over")
+		return errMixed
 	}
 	return harness.BenchmarkSection("takeover", "bench-takeover").Write(page, report(rows))
 }
@@ -59,6 +64,9 @@ func runRounds(ctx context.Context, o options, rounds []round, results *results,
 		Directors: plan.Directors(), VIPs: []v1alpha1.AddressRange{plan.VIP}, RealServers: []v1alpha1.AddressRange{"192.168.11.0/24"},
 	}
 	return harness.WithRig(ctx, config, out, func(rig *harness.Rig) error {
+		if o.docs != "" && !results.comparableWith(rig.Origin()) {
+			return errMixed
+		}
 		for i, current := range rounds {
 			began := time.Now()
 			if o.limit > 0 && began.Sub(start)+durations.of(current) > o.limit {
@@ -118,7 +126,7 @@ func measure(ctx context.Context, rig *harness.Rig, r round, timing *stopwatch) 
 	err := rig.Step(ctx, &result, "measure", string(r.injected()))
 	timing.lap("measure")
 	if err == nil && result.Starved() {
-		err = errors.New("the machine was too busy for the client to keep its request rate")
+		err = errStarved
 	}
 	return result, err
 }

@@ -60,7 +60,21 @@ func openResults(file string, fresh bool) (*results, error) {
 		return r, nil
 	}
 	err := harness.ReadResults(file, &r.rows)
+	for i, stored := range r.rows {
+		// Earlier versions stored such a round without an error.
+		if stored.Error == "" && stored.Starved() {
+			r.rows[i].Error = errStarved.Error()
+		}
+	}
 	return r, err
+}
+
+// comparableWith reports whether all measured rounds have the commit and the machine of an origin.
+func (r *results) comparableWith(origin harness.Origin) bool {
+	return !slices.ContainsFunc(r.rows, func(stored row) bool {
+		_, mixed := harness.Summarize(stored.Origin, origin)
+		return mixed && stored.Error == ""
+	})
 }
 
 // has reports whether a round has a row. If again is set, rows with an error do not count.

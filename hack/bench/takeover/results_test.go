@@ -103,3 +103,30 @@ func TestScheduleAlternatesSystems(t *testing.T) {
 		}
 	}
 }
+
+func TestStoredStarvedRoundIsRepeated(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "takeover.json")
+	sound := row{round: classicCrash(1), Result: plan.Result{CountedMs: 1000, Requests: plan.Rate}}
+	starved := row{round: classicCrash(2), Result: plan.Result{CountedMs: 1000, Requests: plan.Rate / 2}}
+	if err := harness.WriteResults(file, []row{sound, starved}); err != nil {
+		t.Fatal(err)
+	}
+	stored, err := openResults(file, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !stored.has(sound.round, true) || stored.has(starved.round, true) {
+		t.Errorf("want only the second round to be repeated, got %+v", stored.rows)
+	}
+}
+
+func TestOnlyMeasuredRoundsMustShareTheOrigin(t *testing.T) {
+	earlier, current := harness.Origin{Commit: "earlier"}, harness.Origin{Commit: "current"}
+	stored := results{rows: []row{{Origin: earlier, Error: "failed"}, {Origin: current}}}
+	if !stored.comparableWith(current) {
+		t.Error("a failed round of another commit prevents its own repetition")
+	}
+	if stored.comparableWith(earlier) {
+		t.Error("rounds of two commits count as comparable")
+	}
+}
