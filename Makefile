@@ -35,6 +35,8 @@ KERNEL_PACKAGES_2 := ./internal/director/hosts/probe ./internal/director/vipchec
 # test/modules needs a guest of its own.
 SHARED_GUEST_PACKAGES := $(filter-out ./test/modules,$(KERNEL_PACKAGES_1) $(KERNEL_PACKAGES_2))
 CHECK_BPF = $(GO) test -tags programs -count=1 ./internal/flowcache/program -run TestObjectMatchesSource
+# Only the command line sets the tag of make image. Many scripts export this name for other images.
+TAG :=
 FUZZTIME ?= 10s
 
 # The oldest version whose directors can share a pool with the current ones.
@@ -288,7 +290,8 @@ bench-connections: ## Measure memory, sync, a takeover, a scrape and a pod chang
 	$(RIG) -timeout 60m -v -run TestManyConnections ./test/rig -args -all -virtual-time -entries 1000000
 
 .PHONY: bench-takeover-native
-bench-takeover-native: ## Time takeovers beside keepalived's, without emulation (30 minutes). CUTS=20 shortens that. RUN=Settings, Conditions, ManyVIPs or False selects a table; Versions compares with BASELINE.
+bench-takeover-native: BASELINE ?= $(if $(findstring Versions,$(RUN)),$(ROLLBACK_TO))
+bench-takeover-native: ## Time takeovers beside keepalived's, without emulation (45 minutes). CUTS=20 shortens that. RUN=Settings, Conditions, ManyVIPs or False selects a table; Versions compares with BASELINE, or else the last release.
 	@$(CHECKOUT_BASELINE)
 	@$(NATIVE) -run 'TestBenchTakeover($(RUN))' $(NATIVE_BENCH) $(BASELINE_FLAG) $(if $(CUTS),-cuts $(CUTS))
 

@@ -55,7 +55,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: director
-        image: "lvs-operator.local/lvs-operator:dev"
+        image: lvs-operator.local/lvs-operator:dev
         imagePullPolicy: IfNotPresent
         command: [/director]
         # The brackets allow an IPv6 node address.

@@ -60,7 +60,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: manager
-        image: "lvs-operator.local/lvs-operator:dev"
+        image: lvs-operator.local/lvs-operator:dev
         imagePullPolicy: IfNotPresent
         command: [/manager]
         args:

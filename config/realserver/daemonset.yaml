@@ -52,7 +52,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: realserver
-        image: "lvs-operator.local/lvs-operator:dev"
+        image: lvs-operator.local/lvs-operator:dev
         imagePullPolicy: IfNotPresent
         command: [/realserver]
         args:

@@ -41,7 +41,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: uninstall
-        image: "lvs-operator.local/lvs-operator:dev"
+        image: lvs-operator.local/lvs-operator:dev
         imagePullPolicy: IfNotPresent
         command: [/director]
         args:

@@ -23,6 +23,7 @@ func (f file) extract(rendered string) ([]byte, error) {
 		}
 		for _, object := range document.Content {
 			removeHelm(object)
+			unquoteImages(object)
 			kind := field(object, "kind").Value
 			byKind[kind] = append(byKind[kind], &document)
 		}
@@ -63,6 +64,13 @@ func removeHelm(object *yaml.Node) {
 	field(metadata, "name").Value = "lvs-operator-uninstall"
 	for _, container := range field(object, "spec", "template", "spec", "containers").Content {
 		remove(container, "envFrom")
+	}
+}
+
+// unquoteImages keeps the form that users' scripts replace as text.
+func unquoteImages(object *yaml.Node) {
+	for _, container := range field(object, "spec", "template", "spec", "containers").Content {
+		field(container, "image").Style = 0
 	}
 }
 
