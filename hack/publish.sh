@@ -17,6 +17,8 @@ prerelease=false
 # The release exists after an earlier run, or if GitHub's web page has created the tag.
 if gh release view "$version" --repo "$repository" &>/dev/null; then
   gh release upload "$version" --repo "$repository" --clobber "$files"/*
+  # A run that ends while gh creates the release leaves a draft.
+  gh release edit "$version" --repo "$repository" --draft=false --prerelease=$prerelease
 else
   gh release create "$version" --repo "$repository" --verify-tag --prerelease=$prerelease \
     --notes "The chart is oci://$registry/charts/lvs-operator, version ${version#v}. CHANGELOG.md lists the changes." "$files"/*

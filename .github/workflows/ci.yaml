@@ -9,7 +9,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 120
     # The tests install Debian's packages and kernel, and create network namespaces.
     container:
       image: golang:1.26-bookworm

@@ -64,18 +64,22 @@ func TestSecondBuildIsIdentical(t *testing.T) {
 		`make release VERSION="$VERSION"; diff -r "$RELEASE" "out/release/$VERSION"`)
 }
 
-// fakeGitHub stands in for gh release, and keeps the attached files.
-const fakeGitHub = `#!/bin/sh
+// fakeGitHub stands in for gh release, and keeps the attached files. Like gh, it creates a release only once.
+const fakeGitHub = `#!/bin/sh -e
+if [ "$2" = create ]; then mkdir "$ATTACHED"; else test -d "$ATTACHED"; fi
 for argument; do if [ -f "$argument" ]; then cp "$argument" "$ATTACHED"; fi; done`
 
-// TestPublish runs the release workflow's script.
+// TestPublish runs the release workflow's script, and repeats it as after a failed upload.
 func TestPublish(t *testing.T) {
 	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	defer server.Close()
 	prefix := server.Listener.Addr().String() + "/team"
-	images := sh(t, `mkdir bin attached pulled; export ATTACHED=$PWD/attached PATH=$PWD/bin:$PATH
+	images := sh(t, `mkdir bin pulled; export ATTACHED=$PWD/attached PATH=$PWD/bin:$PATH
 		printf '%s' '`+fakeGitHub+`' >bin/gh; chmod +x bin/gh
-		OUT=$PWD/out "$SOURCE/hack/publish.sh" "$VERSION" `+server.Listener.Addr().String()+` Team/lvs >/dev/null
+		publish() { OUT=$PWD/out "$SOURCE/hack/publish.sh" "$VERSION" `+server.Listener.Addr().String()+` Team/lvs >/dev/null; }
+		publish
+		rm attached/checksums.txt
+		publish
 		chart="oci://`+prefix+`/charts/lvs-operator --version ${VERSION#v} --plain-http"
 		helm pull $chart --destination pulled &>/dev/null
 		cd attached; sha256sum --check --quiet checksums.txt; cmp lvs-operator-*.tgz ../pulled/*
