@@ -110,7 +110,15 @@ e2e: test-rig ## Run the short end-to-end tests, on the rig and on a cluster. PR
 ##@ Tests
 .PHONY: test-slow
 test-slow: ## Run the tests that make test omits, and the property tests with more cases.
-	@GO=$(GO) hack/test.sh slow $(SHARED_GUEST_PACKAGES)
+	@$(MAKE) -j1 --keep-going test-long test-properties
+
+.PHONY: test-long
+test-long: ## Run the tests that make test omits.
+	@GO=$(GO) hack/test.sh long $(SHARED_GUEST_PACKAGES)
+
+.PHONY: test-properties
+test-properties: ## Run the property tests with 100 cases instead of the 10 of make test.
+	@GO=$(GO) hack/test.sh properties ./internal/kernel/kerneltest
 
 .PHONY: test-unit
 test-unit: ## Run the tests that need nothing but Go. On macOS, it omits the packages that need Linux.

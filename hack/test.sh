@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Usage: hack/test.sh quick|slow KERNEL_PACKAGE...
-# Runs make test or make test-slow, on the host and in a guest at once. hack/slow-tests.txt divides
-# the tests between the two.
+# Usage: hack/test.sh quick|long|properties KERNEL_PACKAGE...
+# Runs make test, test-long or test-properties, on the host and in a guest at once. hack/slow-tests.txt
+# divides the tests between the first two.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 mode=$1
@@ -36,20 +36,26 @@ packages_with() {
 }
 
 failed=0
-if [[ $mode == quick ]]; then
+case $mode in
+quick)
   export RAPID_CHECKS=${RAPID_CHECKS:-10}
   in_guest -skip "^($slow)\$" "$@" &
   on_host all -tags envtest,install -skip "^($slow)\$" ./... || failed=1
-else
-  # The contract and the properties run again, with rapid's default of 100 cases.
-  in_guest -run "^($slow|TestKernelContract)\$" "$@" &
+  ;;
+long)
+  in_guest -run "^($slow)\$" "$@" &
   on_host slow -tags envtest,install -run "^($slow)\$" -skip "^$alone\$" $(packages_with "^func ($slow)\(") || failed=1
-  on_host properties -count=1 -skip "^($slow)\$" $(packages_with pgregory.net/rapid) || failed=1
   on_host programs -tags programs ./test/programs ./test/monitoring ./cmd/kubectl-lvs/dashboard || failed=1
   in_guest ./test/modules || failed=1
-fi
+  ;;
+properties)
+  # rapid's default is 100 cases.
+  in_guest -run '^TestKernelContract$' "$@" &
+  on_host properties -count=1 -skip "^($slow)\$" $(packages_with pgregory.net/rapid) || failed=1
+  ;;
+esac
 wait $! || failed=1
-if [[ $mode == slow ]]; then
+if [[ $mode == long ]]; then
   on_host alone -run "^$alone\$" ./internal/health || failed=1
 fi
 if ((failed)); then
