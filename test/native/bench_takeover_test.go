@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
 )
@@ -69,7 +71,8 @@ func TestBenchTakeoverSettings(t *testing.T) {
 		compareSettings(t, results, layout{}, layout{heartbeat: 50 * ms}, layout{heartbeat: 50 * ms, keepalived: true})
 	})
 	t.Run("10ms", func(t *testing.T) {
-		compareSettings(t, results, layout{heartbeat: 10 * ms}, layout{heartbeat: 10 * ms, keepalived: true})
+		compareSettings(t, results, layout{heartbeat: 10 * ms}, layout{heartbeat: 10 * ms, keepalived: true},
+			layout{heartbeat: 10 * ms, keepalived: true, realTime: true})
 	})
 	results.publish(t, "takeover-settings", "bench-takeover")
 }
@@ -81,6 +84,9 @@ func compareSettings(t *testing.T, results *table, settings ...layout) {
 	for _, s := range idle {
 		s.observe(t)
 		s.moves = 0
+		if s.realTime && !hasRealTimeProcess(t, s.active) {
+			t.Fatal("keepalived could not get real-time priority on this machine")
+		}
 	}
 	// False takeovers are counted for a fixed time, however long the power cuts take.
 	period := time.Duration(*cuts) * 3 * time.Second
@@ -98,6 +104,16 @@ func compareSettings(t *testing.T, results *table, settings ...layout) {
 		results.setDistribution(s.String(), times[s.layout])
 		results.set(s.String(), fmt.Sprintf("False takeovers in %.0f min", period.Minutes()), "%d", s.moves)
 	}
+}
+
+func hasRealTimeProcess(t *testing.T, node *rigtest.Node) bool {
+	t.Helper()
+	pids, err := network.Processes(node.Name)
+	rigtest.Must(t, err)
+	return slices.ContainsFunc(pids, func(pid int) bool {
+		scheduling, err := unix.SchedGetAttr(pid, 0)
+		return err == nil && scheduling.Policy == unix.SCHED_RR
+	})
 }
 
 // TestBenchTakeoverVersions shows whether a change has slowed the usual takeover. The manual does not publish it.

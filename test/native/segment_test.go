@@ -31,12 +31,17 @@ type layout struct {
 	keepalived      bool
 	heartbeat       time.Duration
 	directors, vips int
+	// realTime gives keepalived the scheduling policy SCHED_RR. Directors have no such setting.
+	realTime bool
 	// noGateway also removes the real server. worker adds a node that is no director.
 	noGateway, worker bool
 }
 
 func (l layout) String() string {
 	switch {
+	case l.realTime:
+		l.realTime = false
+		return l.String() + ", real-time"
 	case l.keepalived:
 		return fmt.Sprintf("keepalived, %d ms, priority %d", l.heartbeat.Milliseconds(), vrrpPriority)
 	case l.heartbeat > 0:
@@ -160,6 +165,7 @@ const vrrpPriority = 254
 const vrrpConfig = `global_defs {
 	vrrp_version 3
 	vrrp_garp_master_repeat 1
+	%s
 }
 vrrp_instance bench {
 	state BACKUP
@@ -187,7 +193,12 @@ func (s *segment) start(t *testing.T, node *rigtest.Node) {
 	for _, vip := range s.addresses() {
 		vips = append(vips, vip.String())
 	}
-	config := fmt.Sprintf(vrrpConfig, vrrpPriority, s.heartbeat.Seconds(), vips[0], strings.Join(vips[1:], "\n"))
+	scheduling := ""
+	if s.realTime {
+		// The limit is in microseconds. With the default, a stalled virtual CPU can end the process.
+		scheduling = "vrrp_rt_priority 50\nvrrp_rlimit_rttime 1000000"
+	}
+	config := fmt.Sprintf(vrrpConfig, scheduling, vrrpPriority, s.heartbeat.Seconds(), vips[0], strings.Join(vips[1:], "\n"))
 	command, err := programs.KeepalivedCommand(node.Name, config, "--vrrp")
 	rigtest.Must(t, err)
 	_, err = network.Start(node.Name, node.Name, command...)
