@@ -15,6 +15,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 )
 
+// bgpVIP is not on the nodes' network, so clients need a route to it.
+const bgpVIP = "203.0.113.16"
+
 const exposeHello = "kubectl create deployment hello --image=nginx:stable; kubectl expose deployment hello --type=LoadBalancer --port=80"
 
 // protectSession gives MetalLB's peer the password that the guide uses as a placeholder.
@@ -39,11 +42,10 @@ func TestTutorialMetalLB(t *testing.T) {
 // TestTutorialBGP migrates from MetalLB and returns to it, with a router that requires a password. Only one node becomes
 // a director, so the second route returns only if the advertisement was saved before the guide restricted it.
 func TestTutorialBGP(t *testing.T) {
-	const vip = "203.0.113.16"
 	s := newTutorialLab(t, 2)
 	r := s.newReader(t, "guides/from-metallb.md")
 	r.env = append(r.env, "CLIENT="+cluster.Far)
-	r.unread = strings.NewReplacer("192.168.11.230", vip, "director1 director2", director1).Replace(r.unread)
+	r.unread = strings.NewReplacer("192.168.11.230", bgpVIP, "director1 director2", director1).Replace(r.unread)
 	r.unread = importOutput.ReplaceAllString(r.unread, "") // The guide shows the warnings for layer 2 mode.
 	additions := *r
 	additions.skipUntil(t, "## With BGP")
@@ -53,31 +55,31 @@ func TestTutorialBGP(t *testing.T) {
 	defer stop()
 	metallb, err := deploy.NewMetalLB(t.Context(), s.lab, r.dir, os.Stdout)
 	noError(t, err)
-	noError(t, metallb.InstallBGP(t.Context(), vip+"/28"))
+	noError(t, metallb.InstallBGP(t.Context(), bgpVIP+"/28"))
 	r.run(t, protectSession, "")
 	r.run(t, exposeHello, "")
-	s.awaitNextHops(t, vip, "192.168.11.21", "192.168.11.22")
+	s.awaitNextHops(t, "192.168.11.21", "192.168.11.22")
 
 	r.followUntil(t, "Then [convert the configuration]")
 	additions.followUntil(t, "## Annotations and classes")
-	s.awaitNextHops(t, vip, "192.168.11.21")
+	s.awaitNextHops(t, "192.168.11.21")
 	r.followUntil(t, "## Return to MetalLB")
-	s.awaitNextHops(t, vip, "192.168.11.21")
+	s.awaitNextHops(t, "192.168.11.21")
 	r.followUntil(t, "## With BGP")
-	s.awaitNextHops(t, vip, "192.168.11.21", "192.168.11.22")
+	s.awaitNextHops(t, "192.168.11.21", "192.168.11.22")
 }
 
-// awaitNextHops waits until the router's route to a VIP has exactly these next hops, which must be sorted.
-func (s *suite) awaitNextHops(t *testing.T, vip string, want ...string) {
+// awaitNextHops waits until the router's route to bgpVIP has exactly these next hops, which must be sorted.
+func (s *suite) awaitNextHops(t *testing.T, want ...string) {
 	t.Helper()
 	await(t, 5*time.Minute, func() string {
 		var got []string
-		for _, match := range nextHop.FindAllStringSubmatch(s.run(t, cluster.Router, "ip", "route", "show", vip), -1) {
+		for _, match := range nextHop.FindAllStringSubmatch(s.run(t, cluster.Router, "ip", "route", "show", bgpVIP), -1) {
 			got = append(got, match[1])
 		}
 		slices.Sort(got)
 		if !slices.Equal(got, want) {
-			return fmt.Sprintf("the router sends %s to %q, want %q", vip, got, want)
+			return fmt.Sprintf("the router sends %s to %q, want %q", bgpVIP, got, want)
 		}
 		return ""
 	})
