@@ -14,14 +14,16 @@ make release VERSION="$version" OUT="$out" REGISTRY="$registry" SOURCE_URL="http
 
 prerelease=false
 [[ $version != *-* ]] || prerelease=true
+notes="The chart is oci://$registry/charts/lvs-operator, version ${version#v}. CHANGELOG.md lists the changes."
 # The release exists after an earlier run, or if GitHub's web page has created the tag.
-if gh release view "$version" --repo "$repository" &>/dev/null; then
+if existing_notes=$(gh release view "$version" --repo "$repository" --json body --jq .body 2>/dev/null); then
   gh release upload "$version" --repo "$repository" --clobber "$files"/*
-  # A run that ends while gh creates the release leaves a draft.
-  gh release edit "$version" --repo "$repository" --draft=false --prerelease=$prerelease
+  # A run that ends while gh creates the release leaves a draft. A draft with other notes is a maintainer's.
+  if [[ $existing_notes == "$notes" ]]; then
+    gh release edit "$version" --repo "$repository" --draft=false
+  fi
 else
-  gh release create "$version" --repo "$repository" --verify-tag --prerelease=$prerelease \
-    --notes "The chart is oci://$registry/charts/lvs-operator, version ${version#v}. CHANGELOG.md lists the changes." "$files"/*
+  gh release create "$version" --repo "$repository" --verify-tag --prerelease=$prerelease --notes "$notes" "$files"/*
 fi
 
 # The workflow attests this image.

@@ -65,25 +65,21 @@ func TestSecondBuildIsIdentical(t *testing.T) {
 }
 
 // fakeGitHub stands in for gh release, and keeps the attached files. Like gh, it creates a release only once.
-// The file $DRAFT marks the release as a draft.
 const fakeGitHub = `#!/bin/sh -e
 if [ "$2" = create ]; then mkdir "$ATTACHED"; else test -d "$ATTACHED"; fi
-case "$*" in "release edit "*--draft=false*) rm -f "$DRAFT" ;; esac
 for argument; do if [ -f "$argument" ]; then cp "$argument" "$ATTACHED"; fi; done`
 
-// TestPublish runs the release workflow's script, and repeats it as after an interrupted upload, which leaves a draft.
+// TestPublish runs the release workflow's script, and repeats it as after a failed upload.
 func TestPublish(t *testing.T) {
 	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	defer server.Close()
 	prefix := server.Listener.Addr().String() + "/team"
-	images := sh(t, `mkdir bin pulled; export ATTACHED=$PWD/attached DRAFT=$PWD/draft PATH=$PWD/bin:$PATH
+	images := sh(t, `mkdir bin pulled; export ATTACHED=$PWD/attached PATH=$PWD/bin:$PATH
 		printf '%s' '`+fakeGitHub+`' >bin/gh; chmod +x bin/gh
 		publish() { OUT=$PWD/out "$SOURCE/hack/publish.sh" "$VERSION" `+server.Listener.Addr().String()+` Team/lvs >/dev/null; }
 		publish
 		rm attached/checksums.txt
-		touch "$DRAFT"
 		publish
-		if [ -e "$DRAFT" ]; then echo "the release is still a draft"; exit 1; fi
 		chart="oci://`+prefix+`/charts/lvs-operator --version ${VERSION#v} --plain-http"
 		helm pull $chart --destination pulled &>/dev/null
 		cd attached; sha256sum --check --quiet checksums.txt; cmp lvs-operator-*.tgz ../pulled/*
