@@ -92,6 +92,10 @@ func TestImportResults(t *testing.T) {
 	onlyAPI := strings.Replace(kubeVIPPod, "{name: svc_enable", "{name: address, value: 10.0.0.9}, {name: cp_enable", 1)
 	selective := strings.Replace(metalLBPool, "/28]",
 		"/28], serviceAllocation: {namespaceSelectors: [{matchExpressions: [{key: tier, operator: NotIn, values: [prod]}]}]}", 1)
+	forNamespaces := func(names string) string {
+		return kubeVIPPod + strings.Replace(metalLBPool, "/28]", "/28], serviceAllocation: {namespaces: ["+names+"]}", 1)
+	}
+	twoAddresses := onVIP("") + "vrrp_instance web {\npriority 90\nvirtual_ipaddress { 10.0.0.8 }\n}\n"
 	both := kubeVIPPod + metalLBPool
 	for name, tc := range map[string]struct {
 		input, args    string
@@ -103,6 +107,12 @@ func TestImportResults(t *testing.T) {
 		"replaced by a flag":     {onVIP(""), check + "10.0.0.9=25", 0, "type: TCP", "type: VIP"},
 		"the same port by flag":  {onVIP(""), check + "25", 0, vipCheck, "type: TCP"},
 		"another port by flag":   {onVIP(""), check + "8404", 0, "port: 8404.*type: TCP", "type: VIP"},
+		"second port of the VIP": {onVIP("track_process { p }"), check + "vip:143", 0, vipCheck + ".*port: 143", "type: TCP"},
+		"flag for another VIP":   {twoAddresses, check + "vip:80", 0, vipCheck, "replaces"},
+		"range of the namespace": {forNamespaces("default") + inRange, "-o values", 0, "ranges: 1,", "requested"},
+		"range of several":       {forNamespaces("a, default") + inRange, "-o values", 0, "ranges: 1,", "requested"},
+		"range of another one":   {forNamespaces("a") + inRange, "-o values", 0, "requested", "error:"},
+		"range for all by flag":  {forNamespaces("a"), "-o values --range 10.0.0.16/28", 0, "ranges: 2,", "error:"},
 		"range with BGP":         {withBGP + metalLBPool + inRange, "-o values", 0, `10.0.0.20\s+announce:`, "error:"},
 		"range without Services": {onlyAPI + metalLBPool, "-o values --range 10.0.0.16/28", 0, "kube-vip-class", "error:"},
 		"range with a selector":  {kubeVIPPod + selective + inRange, "-o values", 0, "requested", "error:"},

@@ -122,14 +122,23 @@ func (r *reader) rules() []v1alpha1.AllowRule {
 }
 
 // sharedRules returns the rules of MetalLB that can replace one of kube-vip's. With BGP none can, because a
-// range also needs kube-vip's mode. The input has no labels of namespaces with which to evaluate a selector.
+// range also needs kube-vip's mode. The input has the names of namespaces, but not their labels.
 func (r *reader) sharedRules() []v1alpha1.AllowRule {
 	if r.services == nil || r.config.Pool.BGP != nil {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(r.options.MetalLB), func(rule v1alpha1.AllowRule) bool {
-		return rule.NamespaceSelector.Size() > 0 || rule.ServiceSelector != nil
+		return !selectsByName(rule.NamespaceSelector) || rule.ServiceSelector != nil
 	})
+}
+
+// selectsByName reports whether a selector needs no other label than a namespace's name.
+func selectsByName(selector metav1.LabelSelector) bool {
+	keys := slices.Collect(maps.Keys(selector.MatchLabels))
+	for _, requirement := range selector.MatchExpressions {
+		keys = append(keys, requirement.Key)
+	}
+	return !slices.ContainsFunc(keys, func(key string) bool { return key != corev1.LabelMetadataName })
 }
 
 // inMetalLBPool reports whether a pool of MetalLB already offers a range to all Services.
@@ -137,7 +146,8 @@ func (r *reader) inMetalLBPool(addresses v1alpha1.AddressRange) bool {
 	span, _ := iprange.Parse(string(addresses))
 	covers := func(pool iprange.Range) bool { return pool.Contains(span.First()) && pool.Contains(span.Last()) }
 	return slices.ContainsFunc(r.sharedRules(), func(rule v1alpha1.AllowRule) bool {
-		return rule.Services == v1alpha1.ServicesAutomatic && slices.ContainsFunc(iprange.ParseAll(rule.Addresses), covers)
+		unrestricted := rule.Services == v1alpha1.ServicesAutomatic && rule.NamespaceSelector.Size() == 0
+		return unrestricted && slices.ContainsFunc(iprange.ParseAll(rule.Addresses), covers)
 	})
 }
 

@@ -94,7 +94,7 @@ func (b *floatingBuilder) reportHostSetup(byHost map[v1alpha1.IPAddress][]Floati
 		positions[command] = byHost[host][0].Pos
 	}
 	for command, at := range positions {
-		b.Warnf(at, "once no error remains, and just before you apply the VirtualServer, stop keepalived on %s, "+
+		b.Warnf(at, "once no error remains, and just before you apply the floating address's VirtualServer, stop keepalived on %s, "+
 			"and run `realserver run %s --forward-local-clients` on each that is not a director", strings.Join(hosts[command], ", "), command)
 	}
 }

@@ -56,10 +56,10 @@ func (b *floatingBuilder) setFloatingChecks(vip netip.Addr, routers []router, sp
 }
 
 // convertible reports whether a tracker of the host only tests a URL or port of that host, or of the VIP.
-// A flag takes precedence over the latter, because a host that is a director cannot be checked at the VIP.
+// A flag for the hosts' own addresses takes precedence over the latter, because a host that is a director cannot be checked at the VIP.
 func (b *floatingBuilder) convertible(r router, t Tracker, vip netip.Addr) bool {
-	hasFlag := slices.ContainsFunc(b.Checks, func(c FloatingCheck) bool { return !c.Addr.IsValid() })
-	checksVIP := t.Target == vip && !hasFlag
+	prefersOwnAddress := slices.ContainsFunc(b.Checks, func(c FloatingCheck) bool { return !c.Addr.IsValid() && !c.OnVIP })
+	checksVIP := t.Target == vip && !prefersOwnAddress
 	isLocal := t.Target.IsLoopback() || t.Target == r.addr || checksVIP
 	return t.Check != nil && isLocal
 }
