@@ -50,6 +50,8 @@ E2E = $(GO) test -tags e2e -count=1 -parallel 3
 # Parts can run at the same time, each in a lab with a name of its own.
 LAB ?= e2e
 LAB_FLAGS = -lab $(LAB) $(if $(SLOWDOWN),-slowdown $(SLOWDOWN)) $(if $(FLOW_CACHE),-flow-cache)
+# lab_timeout MINUTES grows with SLOWDOWN, like the timeouts inside the tests.
+lab_timeout = -timeout $$(($(1) * $(or $(SLOWDOWN),1)))m
 PLUGIN_FLAGS = $(LAB_FLAGS) -product '$(PRODUCT)' $(if $(DEFAULT_VALUES),-default-values)
 RIG = $(GO) test -tags rig -count=1 -parallel 3
 # In virtual time, a timeout also counts the idle time that the guest skips. All scenarios take over 5 such hours.
@@ -202,7 +204,7 @@ test-counts: ## Compare the frames, API writes, watch traffic and memory of two 
 
 .PHONY: test-smoke
 test-smoke: ## Follow the README on two real kubelets: install, serve a Service through a power cut, and uninstall.
-	$(E2E) -timeout 30m -v -run TestSmoke ./test/e2e -args $(LAB_FLAGS) -product '$(PRODUCT)'
+	$(E2E) $(call lab_timeout,30) -v -run TestSmoke ./test/e2e -args $(LAB_FLAGS) -product '$(PRODUCT)'
 
 .PHONY: test-cluster
 test-cluster: ## Run the short end-to-end tests that need a cluster. PRODUCT and SKIP work as for e2e.
@@ -242,42 +244,42 @@ e2e-rig:
 	$(MAKE) robustness-twins
 	$(MAKE) robustness-egress
 e2e-network e2e-pods: e2e-%:
-	$(E2E) -timeout 60m -run 'TestE2E/($(PART_$*))' ./test/e2e -args $(LAB_FLAGS) -all -pods bridge
+	$(E2E) $(call lab_timeout,60) -run 'TestE2E/($(PART_$*))' ./test/e2e -args $(LAB_FLAGS) -all -pods bridge
 e2e-routed:
-	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed)|^uninstall$$)' -skip 'TestE2E/.*/(Service|behind_a_router)' ./test/e2e -args $(LAB_FLAGS) -all -pods routed $(if $(ROLL_RATE),-roll-rate $(ROLL_RATE))
-	$(E2E) -timeout 30m -run 'TestE2E/$(PART_routed)/behind_a_router' ./test/e2e -args $(LAB_FLAGS) -all -pods routed -separate-management
+	$(E2E) $(call lab_timeout,60) -run 'TestE2E/($(PART_routed)|^uninstall$$)' -skip 'TestE2E/.*/(Service|behind_a_router)' ./test/e2e -args $(LAB_FLAGS) -all -pods routed $(if $(ROLL_RATE),-roll-rate $(ROLL_RATE))
+	$(E2E) $(call lab_timeout,30) -run 'TestE2E/$(PART_routed)/behind_a_router' ./test/e2e -args $(LAB_FLAGS) -all -pods routed -separate-management
 e2e-services:
-	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed))/Service' ./test/e2e -args $(LAB_FLAGS) -all -pods routed
+	$(E2E) $(call lab_timeout,60) -run 'TestE2E/($(PART_routed))/Service' ./test/e2e -args $(LAB_FLAGS) -all -pods routed
 e2e-egress:
-	$(E2E) -timeout 40m -v -run TestEgress ./test/e2e -args $(LAB_FLAGS)
+	$(E2E) $(call lab_timeout,40) -v -run TestEgress ./test/e2e -args $(LAB_FLAGS)
 e2e-kube-proxy:
-	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -compared-pods routed
-	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -compared-pods bridge
+	$(E2E) $(call lab_timeout,30) -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -compared-pods routed
+	$(E2E) $(call lab_timeout,30) -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -compared-pods bridge
 e2e-rest: test-smoke
-	$(E2E) -timeout 30m -v -run TestWithoutIPv6 ./test/e2e -args $(LAB_FLAGS) -product '$(PRODUCT)'
-	$(E2E) -timeout 60m -run TestE2E -skip 'TestE2E/($(PART_network)|$(PART_pods)|$(PART_routed))' ./test/e2e -args $(LAB_FLAGS) -all -pods bridge
+	$(E2E) $(call lab_timeout,30) -v -run TestWithoutIPv6 ./test/e2e -args $(LAB_FLAGS) -product '$(PRODUCT)'
+	$(E2E) $(call lab_timeout,60) -run TestE2E -skip 'TestE2E/($(PART_network)|$(PART_pods)|$(PART_routed))' ./test/e2e -args $(LAB_FLAGS) -all -pods bridge
 e2e-tutorials:
-	$(E2E) -timeout 60m -v -run 'TestTutorial$(RUN)' ./test/e2e -args $(LAB_FLAGS) -tutorials
+	$(E2E) $(call lab_timeout,60) -v -run 'TestTutorial$(RUN)' ./test/e2e -args $(LAB_FLAGS) -tutorials
 e2e-kubeadm:
 	$(E2E) -timeout 90m -v ./test/kubeadm
 e2e-cilium:
-	$(E2E) -tags e2e,plugins -timeout 90m -v -run TestCilium ./test/e2e -args $(PLUGIN_FLAGS)
+	$(E2E) -tags e2e,plugins $(call lab_timeout,90) -v -run TestCilium ./test/e2e -args $(PLUGIN_FLAGS)
 e2e-calico:
-	$(E2E) -tags e2e,plugins -timeout 60m -v -run TestCalico ./test/e2e -args $(PLUGIN_FLAGS) -calico '$(abspath $(CALICO))'
+	$(E2E) -tags e2e,plugins $(call lab_timeout,60) -v -run TestCalico ./test/e2e -args $(PLUGIN_FLAGS) -calico '$(abspath $(CALICO))'
 e2e-rollback:
 	rm -rf out/from && mkdir -p out/from && git archive $(ROLLBACK_TO) | tar -x -C out/from
-	$(E2E) -tags e2e,rollback -timeout 60m -v -run 'TestRollback/$(RUN)' ./test/e2e -args $(LAB_FLAGS) -from out/from
+	$(E2E) -tags e2e,rollback $(call lab_timeout,60) -v -run 'TestRollback/$(filter lone pair,$(RUN))' ./test/e2e -args $(LAB_FLAGS) -from out/from
 e2e-update: e2e-rollback ## Upgrade from earlier versions (FROM) and roll back (ROLLBACK_TO), under load.
 	rm -rf out/from && mkdir -p out/from && git archive $(FROM) | tar -x -C out/from
-	$(E2E) -timeout 60m -run 'TestE2E/^update$$' ./test/e2e -args $(LAB_FLAGS) -from out/from
+	$(E2E) $(call lab_timeout,60) -run 'TestE2E/^update$$' ./test/e2e -args $(LAB_FLAGS) -from out/from
 	rm -rf out/from && mkdir -p out/from && git archive $(SERVICES_FROM) | tar -x -C out/from
-	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -from out/from
+	$(E2E) $(call lab_timeout,30) -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -from out/from
 
 .PHONY: test-release
 test-release: ## Install the files of make release VERSION=... as a user would, also on a cluster, and compare a second build.
 	@test -f $(RELEASE)/checksums.txt || { echo "Run make release VERSION=vX.Y.Z first, and pass the same VERSION."; exit 2; }
 	$(GO) test -tags release -count=1 -timeout 60m ./test/artifacts -args -release $(RELEASE)
-	$(GO) test -tags e2e,release -count=1 -timeout 30m -run TestRelease ./test/e2e -args $(LAB_FLAGS) -release $(RELEASE)
+	$(GO) test -tags e2e,release -count=1 $(call lab_timeout,30) -run TestRelease ./test/e2e -args $(LAB_FLAGS) -release $(RELEASE)
 
 # The specs must have the version of the cluster.
 .PHONY: e2e-kubernetes
