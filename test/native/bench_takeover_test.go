@@ -84,9 +84,6 @@ func compareSettings(t *testing.T, results *table, settings ...layout) {
 	for _, s := range idle {
 		s.observe(t)
 		s.moves = 0
-		if s.realTime && !hasRealTimeProcess(t, s.active) {
-			t.Fatal("keepalived could not get real-time priority on this machine")
-		}
 	}
 	// False takeovers are counted for a fixed time, however long the power cuts take.
 	period := time.Duration(*cuts) * 3 * time.Second
@@ -101,6 +98,10 @@ func compareSettings(t *testing.T, results *table, settings ...layout) {
 	times := cutInTurn(t, segments[len(settings):], *cuts/2, 100*ms)
 	<-counted
 	for _, s := range idle {
+		if s.realTime && !hasRealTimeProcess(t, s.active) {
+			t.Logf("the table omits %q: keepalived cannot get real-time priority on this machine", s)
+			continue
+		}
 		results.setDistribution(s.String(), times[s.layout])
 		results.set(s.String(), fmt.Sprintf("False takeovers in %.0f min", period.Minutes()), "%d", s.moves)
 	}
