@@ -5,6 +5,7 @@ package kernel_test
 import (
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -91,4 +92,31 @@ func TestHandshakesThroughATunnelAndToAPod(t *testing.T) {
 	wantHandshakes(t, director, nil, "192.0.2.100:80 via 198.51.100.31", "[2001:db8::100]:80 via 2001:db8:2::31")
 	pod4, pod6 := podAddresses(2, 5)
 	wantHandshakes(t, node, nil, pod4+":8080 via "+pod4, "["+pod6+"]:8080 via "+pod6)
+}
+
+func TestHandshakesForgetTheClientsOfAPort(t *testing.T) {
+	w := newTwins(t)
+	w.program("marked ")
+	o := w.kernels[0].Guard.Handshakes()
+	ports := []netip.AddrPort{netip.MustParseAddrPort(vip4 + ":80"), netip.MustParseAddrPort("[" + vip6 + "]:80")}
+	forget := func(port netip.AddrPort, want ...netip.AddrPort) {
+		t.Helper()
+		if err := o.ForgetClients([]netip.AddrPort{port}); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := o.PortsWithClients(); err != nil || !slices.Equal(got, want) {
+			t.Fatalf("without %s, the ports with clients are %v (%v), want %v", port, got, err, want)
+		}
+	}
+	forget(ports[0]) // The sets do not exist yet.
+	observeHandshakes(t, o)
+	for _, port := range ports {
+		count(t, w.client, "tcp", port.String(), 2)
+	}
+	forget(netip.MustParseAddrPort(vip4+":81"), ports...)
+	forget(ports[0], ports[1])
+	if err := o.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	forget(ports[1])
 }

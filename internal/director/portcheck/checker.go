@@ -32,6 +32,8 @@ const (
 // Kernel is the part of handshakes.Observer that a Checker uses.
 type Kernel interface {
 	Ports() (map[netip.AddrPort]handshakes.Port, error)
+	PortsWithClients() ([]netip.AddrPort, error)
+	ForgetClients([]netip.AddrPort) error
 }
 
 // Store is the part of programmer.Store that a Checker uses.
@@ -60,6 +62,7 @@ type Checker struct {
 	failedReads int
 	histories   map[netip.AddrPort]history
 	probes      map[netip.AddrPort]probe
+	used        usedPorts
 
 	mu      sync.Mutex
 	reasons map[netip.Addr]map[uint16]string
@@ -79,6 +82,7 @@ func New(cfg Config) *Checker {
 		cfg:       cfg,
 		histories: map[netip.AddrPort]history{},
 		probes:    map[netip.AddrPort]probe{},
+		used:      usedPorts{store: cfg.Store, usedAt: map[netip.AddrPort]time.Time{}},
 		reasons:   map[netip.Addr]map[uint16]string{},
 	}
 }
@@ -107,8 +111,20 @@ func (c *Checker) Poll(kernel Kernel) bool {
 	}
 	for port, reading := range ports {
 		c.update(port, reading, now)
+		c.used.add(port, now)
 	}
+	c.pruneClients(kernel, now)
 	return c.enabled
+}
+
+func (c *Checker) pruneClients(kernel Kernel, now time.Time) {
+	err := c.used.forgetRemoved(kernel, now)
+	if err == nil && c.enabled {
+		err = c.used.adopt(kernel, now)
+	}
+	if err != nil {
+		c.cfg.Log.Warn("Failed to remove the clients of deleted ports", "error", err)
+	}
 }
 
 func (c *Checker) anyChecked() bool {
