@@ -22,6 +22,9 @@ if existing_notes=$(gh release view "$version" --repo "$repository" --json body 
   if [[ $existing_notes == "$notes" ]]; then
     gh release edit "$version" --repo "$repository" --draft=false
   fi
+  if $prerelease; then
+    gh release edit "$version" --repo "$repository" --prerelease=true
+  fi
 else
   gh release create "$version" --repo "$repository" --verify-tag --prerelease=$prerelease --notes "$notes" "$files"/*
 fi

@@ -58,6 +58,11 @@ func TestPublishScript(t *testing.T) {
 			existing: map[string]string{"notes": "unfinished", "draft": "true"},
 			want:     githubRelease{Draft: true, Uploaded: true},
 		},
+		"maintainer's candidate": {
+			version:  "v1.0.0-rc.1",
+			existing: map[string]string{"notes": ""},
+			want:     githubRelease{Prerelease: true, Uploaded: true},
+		},
 		"maintainer's prerelease": {
 			version:  "v1.0.0",
 			existing: map[string]string{"notes": "", "prerelease": "true"},
