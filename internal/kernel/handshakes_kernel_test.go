@@ -3,6 +3,7 @@
 package kernel_test
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -10,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/nftables"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
@@ -119,4 +122,29 @@ func TestHandshakesForgetTheClientsOfAPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	forget(ports[1])
+}
+
+func TestHandshakesForgetClientsWhileOthersExpire(t *testing.T) {
+	l := newLab(t)
+	l.program(guarded, web4)
+	o := observeHandshakes(t, l.kernel.Guard.Handshakes())
+	port := netip.MustParseAddrPort(vip4 + ":80")
+	var clients []nftables.SetElement
+	for i := range 1000 {
+		key := append(port.Addr().AsSlice(), 0, 80, 0, 0, 10, 0, byte(i/256), byte(i))
+		clients = append(clients, nftables.SetElement{Key: key, Timeout: time.Duration(i+1) * 4 * time.Millisecond})
+	}
+	clients[0].Timeout = time.Hour
+	table := &nftables.Table{Name: "lvs-operator", Family: nftables.TableFamilyINet}
+	err := l.director.Do(func() error {
+		var conn nftables.Conn
+		set := &nftables.Set{Table: table, Name: "handshake-admitted4", HasTimeout: true}
+		return errors.Join(conn.SetAddElements(set, clients), conn.Flush())
+	})
+	if err := errors.Join(err, o.ForgetClients([]netip.AddrPort{port})); err != nil {
+		t.Fatalf("%.300s", err)
+	}
+	if got, err := o.PortsWithClients(); err != nil || len(got) > 0 {
+		t.Errorf("the ports with clients are %v (%v), want none", got, err)
+	}
 }

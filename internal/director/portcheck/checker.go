@@ -62,7 +62,10 @@ type Checker struct {
 	failedReads int
 	histories   map[netip.AddrPort]history
 	probes      map[netip.AddrPort]probe
-	used        usedPorts
+
+	// pruning protects used.
+	pruning sync.Mutex
+	used    usedPorts
 
 	mu      sync.Mutex
 	reasons map[netip.Addr]map[uint16]string
@@ -111,20 +114,31 @@ func (c *Checker) Poll(kernel Kernel) bool {
 	}
 	for port, reading := range ports {
 		c.update(port, reading, now)
-		c.used.add(port, now)
 	}
-	c.pruneClients(kernel, now)
+	c.startPruning(kernel, ports, now)
 	return c.enabled
 }
 
-func (c *Checker) pruneClients(kernel Kernel, now time.Time) {
-	err := c.used.forgetRemoved(kernel, now)
-	if err == nil && c.enabled {
-		err = c.used.adopt(kernel, now)
+// startPruning does not wait, because reading full sets would delay passive detection. While the last run
+// continues, it leaves the ports to a later poll.
+func (c *Checker) startPruning(kernel Kernel, ports map[netip.AddrPort]handshakes.Port, now time.Time) {
+	if !c.pruning.TryLock() {
+		return
 	}
-	if err != nil {
-		c.cfg.Log.Warn("Failed to remove the clients of deleted ports", "error", err)
-	}
+	enabled := c.enabled
+	go func() {
+		defer c.pruning.Unlock()
+		for port := range ports {
+			c.used.add(port, now)
+		}
+		err := c.used.forgetRemoved(kernel, now)
+		if err == nil && enabled {
+			err = c.used.adopt(kernel, now)
+		}
+		if err != nil {
+			c.cfg.Log.Warn("Failed to remove the clients of deleted ports", "error", err)
+		}
+	}()
 }
 
 func (c *Checker) anyChecked() bool {

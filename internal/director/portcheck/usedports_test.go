@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
@@ -14,11 +15,13 @@ import (
 type clientSets struct {
 	inherited, forgotten []netip.AddrPort
 	err                  error
+	delay                time.Duration
 }
 
 func (c *clientSets) PortsWithClients() ([]netip.AddrPort, error) { return c.inherited, c.err }
 
 func (c *clientSets) ForgetClients(ports []netip.AddrPort) error {
+	time.Sleep(c.delay)
 	if c.err == nil {
 		c.forgotten = append(c.forgotten, ports...)
 	}
@@ -59,4 +62,16 @@ func TestClientsEndWithTheirPort(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestPollDoesNotWaitForPruning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite()
+		s.delay = 10 * time.Second
+		start := time.Now()
+		repeat(1, success, idle(3), deleted, idle(57))(s)
+		if took := time.Since(start); took != time.Minute || len(s.forgotten) != 1 {
+			t.Errorf("the polls took %s and forgot %v, want a minute and one port", took, s.forgotten)
+		}
+	})
 }

@@ -13,7 +13,12 @@ import (
 // ClientTimeout is how long the kernel remembers that a client has completed a handshake with a port.
 const ClientTimeout = time.Hour
 
-// PortsWithClients returns the ports of which the kernel remembers a client. It installs no rules.
+// expiryMargin selects the elements that are left to expire. One that expired between a dump and its removal
+// would fail the whole transaction, and a full set loses several each second.
+const expiryMargin = 10 * time.Second
+
+// PortsWithClients returns the ports of which the kernel remembers a client. It installs no rules,
+// and may run concurrently with the other methods.
 func (o *Observer) PortsWithClients() (ports []netip.AddrPort, err error) {
 	conn, done, err := o.namespace.Session()
 	if err != nil {
@@ -32,8 +37,8 @@ func (o *Observer) PortsWithClients() (ports []netip.AddrPort, err error) {
 	return ports, nil
 }
 
-// ForgetClients removes the remembered clients of ports. It installs no rules. If an element expires
-// meanwhile, it fails and removes nothing.
+// ForgetClients removes the remembered clients of ports. It installs no rules,
+// and may run concurrently with the other methods.
 func (o *Observer) ForgetClients(ports []netip.AddrPort) error {
 	conn, done, err := o.namespace.Session()
 	if err != nil {
@@ -67,7 +72,8 @@ func (o *Observer) admittedClients(conn *nftables.Conn, f nft.Family) (map[netip
 		return nil, fmt.Errorf("reading the set %s: %w", s.Name, err)
 	}
 	for _, element := range elements {
-		if len(element.Key) == 2*int(f.AddressLen)+4 {
+		wellFormed := len(element.Key) == 2*int(f.AddressLen)+4
+		if wellFormed && element.Expires > expiryMargin {
 			port := decodePort(element.Key, f)
 			byPort[port] = append(byPort[port], nftables.SetElement{Key: element.Key})
 		}
