@@ -36,7 +36,8 @@ func (u *usedPorts) adopt(kernel Kernel, now time.Time) error {
 func (u *usedPorts) add(port netip.AddrPort, now time.Time) {
 	_, known := u.usedAt[port]
 	hasRoom := len(u.usedAt) < maxUsedPorts
-	if known || hasRoom && u.served(port) {
+	isNew := !known && hasRoom && u.served(port)
+	if known || isNew {
 		u.usedAt[port] = now
 	}
 }
