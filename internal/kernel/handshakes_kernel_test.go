@@ -104,10 +104,10 @@ func TestHandshakesForgetTheClientsOfAPort(t *testing.T) {
 	ports := []netip.AddrPort{netip.MustParseAddrPort(vip4 + ":80"), netip.MustParseAddrPort("[" + vip6 + "]:80")}
 	forget := func(port netip.AddrPort, want ...netip.AddrPort) {
 		t.Helper()
-		if err := o.ForgetClients([]netip.AddrPort{port}); err != nil {
+		if err := forgetClients(o, port); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := o.PortsWithClients(); err != nil || !slices.Equal(got, want) {
+		if got, err := portsWithClients(o); err != nil || !slices.Equal(got, want) {
 			t.Fatalf("without %s, the ports with clients are %v (%v), want %v", port, got, err, want)
 		}
 	}
@@ -141,10 +141,22 @@ func TestHandshakesForgetClientsWhileOthersExpire(t *testing.T) {
 		set := &nftables.Set{Table: table, Name: "handshake-admitted4", HasTimeout: true}
 		return errors.Join(conn.SetAddElements(set, clients), conn.Flush())
 	})
-	if err := errors.Join(err, o.ForgetClients([]netip.AddrPort{port})); err != nil {
+	if err := errors.Join(err, forgetClients(o, port)); err != nil {
 		t.Fatalf("%.300s", err)
 	}
-	if got, err := o.PortsWithClients(); err != nil || len(got) > 0 {
+	if got, err := portsWithClients(o); err != nil || len(got) > 0 {
 		t.Errorf("the ports with clients are %v (%v), want none", got, err)
 	}
+}
+
+func forgetClients(o *handshakes.Observer, port netip.AddrPort) error {
+	return o.ForgetClients(func(p netip.AddrPort) bool { return p == port })
+}
+
+func portsWithClients(o *handshakes.Observer) (ports []netip.AddrPort, err error) {
+	err = o.ForgetClients(func(port netip.AddrPort) bool {
+		ports = append(ports, port)
+		return false
+	})
+	return slices.Compact(ports), err
 }

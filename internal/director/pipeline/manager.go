@@ -173,11 +173,16 @@ func (m *Manager) apply(desired plan.Desired) {
 	defer m.pruning.RUnlock()
 	m.routes.add(desired.Nodes)
 	m.mu.Lock()
-	before, _ := m.Worker.Store.Plan(desired.Key)
+	before, planned := m.Worker.Store.Plan(desired.Key)
 	if m.pool != "" {
 		m.Health.SetForNamespaces(desired.Key.String(), probes(desired))
 		m.Worker.Program(desired)
 		m.Replanned.Add(desired.Key)
+		if planned {
+			m.Ports.Stale.PlanChanged(before, desired)
+		} else if m.checkpointed[desired.Key] {
+			m.Ports.Stale.Adopted(desired)
+		}
 	}
 	m.stopHeldChecks(desired.Key)
 	m.mu.Unlock()
@@ -226,6 +231,7 @@ func (m *Manager) Remove(key netstate.Key) {
 
 func (m *Manager) withdraw(key netstate.Key) {
 	m.Worker.Leave(key)
+	m.Ports.Stale.Withdrawn(key)
 	m.Replanned.Add(key)
 	m.Health.SetFor(key.String(), nil)
 	m.cfg.Persist()

@@ -32,8 +32,7 @@ const (
 // Kernel is the part of handshakes.Observer that a Checker uses.
 type Kernel interface {
 	Ports() (map[netip.AddrPort]handshakes.Port, error)
-	PortsWithClients() ([]netip.AddrPort, error)
-	ForgetClients([]netip.AddrPort) error
+	ForgetClients(matches func(port netip.AddrPort) bool) error
 }
 
 // Store is the part of programmer.Store that a Checker uses.
@@ -52,8 +51,10 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// Checker watches the ports of a director. Only Failing may be called concurrently with Poll.
+// Checker watches the ports of a director. Only Failing and Stale may be used concurrently with Poll.
 type Checker struct {
+	Stale StaleClients
+
 	cfg Config
 
 	// These fields belong to Poll.
@@ -62,10 +63,6 @@ type Checker struct {
 	failedReads int
 	histories   map[netip.AddrPort]history
 	probes      map[netip.AddrPort]probe
-
-	// pruning protects used.
-	pruning sync.Mutex
-	used    usedPorts
 
 	mu      sync.Mutex
 	reasons map[netip.Addr]map[uint16]string
@@ -85,7 +82,6 @@ func New(cfg Config) *Checker {
 		cfg:       cfg,
 		histories: map[netip.AddrPort]history{},
 		probes:    map[netip.AddrPort]probe{},
-		used:      usedPorts{store: cfg.Store, usedAt: map[netip.AddrPort]time.Time{}},
 		reasons:   map[netip.Addr]map[uint16]string{},
 	}
 }
@@ -115,30 +111,8 @@ func (c *Checker) Poll(kernel Kernel) bool {
 	for port, reading := range ports {
 		c.update(port, reading, now)
 	}
-	c.startPruning(kernel, ports, now)
+	c.Stale.startRemoval(kernel, c.cfg.Log)
 	return c.enabled
-}
-
-// startPruning does not wait, because reading full sets would delay passive detection. While the last run
-// continues, it leaves the ports to a later poll.
-func (c *Checker) startPruning(kernel Kernel, ports map[netip.AddrPort]handshakes.Port, now time.Time) {
-	if !c.pruning.TryLock() {
-		return
-	}
-	enabled := c.enabled
-	go func() {
-		defer c.pruning.Unlock()
-		for port := range ports {
-			c.used.add(port, now)
-		}
-		err := c.used.forgetRemoved(kernel, now)
-		if err == nil && enabled {
-			err = c.used.adopt(kernel, now)
-		}
-		if err != nil {
-			c.cfg.Log.Warn("Failed to remove the clients of deleted ports", "error", err)
-		}
-	}()
 }
 
 func (c *Checker) anyChecked() bool {

@@ -1,7 +1,10 @@
 package portcheck
 
 import (
+	"maps"
 	"net/netip"
+
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
@@ -44,4 +47,32 @@ func podsToProbe(desired plan.Desired, port uint16) (pods []netip.AddrPort) {
 		}
 	}
 	return pods
+}
+
+// retainedPorts returns the TCP ports that have the same owner in both plans, and whether any other port may have
+// lost its owner. A service with several ports is not checked, so only its first port is retained.
+func retainedPorts(before, after plan.Desired) (retained map[uint16]bool, lost bool) {
+	retained = map[uint16]bool{}
+	// A service keeps its port when it gains or loses a firewall mark, but not its key.
+	owners := map[uint16]types.NamespacedName{}
+	for service := range after.State.Services {
+		if service.Protocol == netstate.TCP {
+			owners[service.Port] = after.Owners[service]
+		}
+	}
+	hadRange := false
+	for service := range before.State.Services {
+		if service.Protocol != netstate.TCP {
+			continue
+		}
+		if owner, served := owners[service.Port]; served && owner == before.Owners[service] {
+			retained[service.Port] = true
+		} else {
+			lost = true
+		}
+		hadRange = hadRange || before.Policy(service).SeveralPorts
+	}
+	// Only the guard knows where a range ends.
+	rangeMayDiffer := hadRange && !maps.Equal(before.State.Guard, after.State.Guard)
+	return retained, lost || rangeMayDiffer
 }

@@ -21,7 +21,7 @@ var (
 	answered = set{name: "handshake-answered", timeout: portTimeout, size: 2 * maxPorts, fields: 2}
 	// admitted holds a port and a client from a completed handshake until the client's next SYN. A client
 	// that a new policy refuses thus counts only once.
-	admitted = set{name: "handshake-admitted", timeout: ClientTimeout, size: 2 * maxPorts, fields: 3}
+	admitted = set{name: "handshake-admitted", timeout: time.Hour, size: 2 * maxPorts, fields: 3}
 	// returning holds a port from the SYN of an admitted client until any client is answered.
 	returning = set{name: "handshake-returning", timeout: portTimeout, size: maxPorts, fields: 2}
 )
