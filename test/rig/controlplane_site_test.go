@@ -245,7 +245,7 @@ func (c *controlPlane) startKeepalived(t *testing.T) (processes []*network.Proce
 			virtual_ipaddress {
 				%s
 			}
-		}`, 250-i, rigtest.ControlPlaneVIP))
+		}`, 254-i, rigtest.ControlPlaneVIP))
 		command := rigtest.Debian("keepalived", "-nlGP", "-f", file, "--pid", file+".pid", "--vrrp_pid", file+".vrrp")
 		processes = append(processes, rigtest.Start(t, node.Name, command...))
 	}
