@@ -141,7 +141,7 @@ func TestHandshakesForgetClientsWhileOthersExpire(t *testing.T) {
 		set := &nftables.Set{Table: table, Name: "handshake-admitted4", HasTimeout: true}
 		return errors.Join(conn.SetAddElements(set, clients), conn.Flush())
 	})
-	if err := errors.Join(err, forgetClients(o, port)); err != nil {
+	if err := errors.Join(err, o.ForgetClients(func(netip.AddrPort, time.Time) bool { return true })); err != nil {
 		t.Fatalf("%.300s", err)
 	}
 	if got, err := portsWithClients(o); err != nil || len(got) > 0 {
@@ -150,11 +150,13 @@ func TestHandshakesForgetClientsWhileOthersExpire(t *testing.T) {
 }
 
 func forgetClients(o *handshakes.Observer, port netip.AddrPort) error {
-	return o.ForgetClients(func(p netip.AddrPort) bool { return p == port })
+	return o.ForgetClients(func(p netip.AddrPort, connectedAt time.Time) bool {
+		return p == port && time.Since(connectedAt).Abs() < 10*time.Minute
+	})
 }
 
 func portsWithClients(o *handshakes.Observer) (ports []netip.AddrPort, err error) {
-	err = o.ForgetClients(func(port netip.AddrPort) bool {
+	err = o.ForgetClients(func(port netip.AddrPort, _ time.Time) bool {
 		ports = append(ports, port)
 		return false
 	})

@@ -180,8 +180,8 @@ func (m *Manager) apply(desired plan.Desired) {
 		m.Replanned.Add(desired.Key)
 		if planned {
 			m.Ports.Stale.PlanChanged(before, desired)
-		} else if m.checkpointed[desired.Key] {
-			m.Ports.Stale.Adopted(desired)
+		} else {
+			m.Ports.Stale.Added(desired, m.checkpointed[desired.Key])
 		}
 	}
 	m.stopHeldChecks(desired.Key)
@@ -231,7 +231,7 @@ func (m *Manager) Remove(key netstate.Key) {
 
 func (m *Manager) withdraw(key netstate.Key) {
 	m.Worker.Leave(key)
-	m.Ports.Stale.Withdrawn(key)
+	m.Ports.Stale.Withdrawn(key, programmer.LingerTime)
 	m.Replanned.Add(key)
 	m.Health.SetFor(key.String(), nil)
 	m.cfg.Persist()

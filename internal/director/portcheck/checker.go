@@ -32,7 +32,7 @@ const (
 // Kernel is the part of handshakes.Observer that a Checker uses.
 type Kernel interface {
 	Ports() (map[netip.AddrPort]handshakes.Port, error)
-	ForgetClients(matches func(port netip.AddrPort) bool) error
+	ForgetClients(matches func(port netip.AddrPort, connectedAt time.Time) bool) error
 }
 
 // Store is the part of programmer.Store that a Checker uses.

@@ -1,7 +1,7 @@
 package portcheck
 
 import (
-	"maps"
+	"cmp"
 	"net/netip"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -49,30 +49,45 @@ func podsToProbe(desired plan.Desired, port uint16) (pods []netip.AddrPort) {
 	return pods
 }
 
-// retainedPorts returns the TCP ports that have the same owner in both plans, and whether any other port may have
-// lost its owner. A service with several ports is not checked, so only its first port is retained.
-func retainedPorts(before, after plan.Desired) (retained map[uint16]bool, lost bool) {
-	retained = map[uint16]bool{}
-	// A service keeps its port when it gains or loses a firewall mark, but not its key.
-	owners := map[uint16]types.NamespacedName{}
-	for service := range after.State.Services {
-		if service.Protocol == netstate.TCP {
-			owners[service.Port] = after.Owners[service]
+// ownedRange is a port or a range of ports, with its VirtualServer.
+type ownedRange struct {
+	first, last uint16
+	owner       types.NamespacedName
+}
+
+type ownedRanges map[ownedRange]bool
+
+// tcpRanges reads the guard, because a service has only the first of its ports.
+func tcpRanges(desired plan.Desired) ownedRanges {
+	owners := map[netstate.ServicePort]types.NamespacedName{}
+	for service, owner := range desired.Owners {
+		owners[netstate.ServicePort{Protocol: service.Protocol, Number: service.Port}] = owner
+	}
+	ranges := ownedRanges{}
+	for entry := range desired.State.Guard {
+		service := cmp.Or(entry.For, netstate.ServicePort{Protocol: entry.Protocol, Number: entry.Port})
+		if owner, found := owners[service]; found && entry.Protocol == netstate.TCP {
+			ranges[ownedRange{entry.Port, max(entry.Port, entry.EndPort), owner}] = true
 		}
 	}
-	hadRange := false
-	for service := range before.State.Services {
-		if service.Protocol != netstate.TCP {
-			continue
+	return ranges
+}
+
+func (ranges ownedRanges) intersection(other ownedRanges) ownedRanges {
+	both := ownedRanges{}
+	for r := range ranges {
+		if other[r] {
+			both[r] = true
 		}
-		if owner, served := owners[service.Port]; served && owner == before.Owners[service] {
-			retained[service.Port] = true
-		} else {
-			lost = true
-		}
-		hadRange = hadRange || before.Policy(service).SeveralPorts
 	}
-	// Only the guard knows where a range ends.
-	rangeMayDiffer := hadRange && !maps.Equal(before.State.Guard, after.State.Guard)
-	return retained, lost || rangeMayDiffer
+	return both
+}
+
+func (ranges ownedRanges) contain(port uint16) bool {
+	for r := range ranges {
+		if r.first <= port && port <= r.last {
+			return true
+		}
+	}
+	return false
 }

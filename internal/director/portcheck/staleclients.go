@@ -1,59 +1,69 @@
 package portcheck
 
 import (
+	"errors"
 	"log/slog"
 	"maps"
 	"net/netip"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
+// programmingTime is how long a plan may take to reach the kernel. Until then, clients connect to the old owner.
+const programmingTime = 500 * time.Millisecond
+
 // StaleClients removes the clients that the kernel remembers for a port, once the port is deleted or has a new owner.
 // That owner may refuse them by policy, which would look like an outage.
-// The zero value is ready for concurrent use.
+// The zero value is ready for concurrent use, and no method blocks.
 type StaleClients struct {
 	mu      sync.Mutex
 	pending map[netip.Addr]*removal
 	running bool
 }
 
-// removal covers all ports of a VIP, except those in keep. It is immutable.
+// removal covers the clients that connected to a VIP before the cutoff, except on the ports in keep. It is immutable.
 type removal struct {
-	keep        map[uint16]bool
-	requestedAt time.Time
+	keep   ownedRanges
+	cutoff time.Time
 }
 
-// PlanChanged reports that a VIP has a new plan. It does not block.
+// PlanChanged reports that a served VIP has a new plan.
 func (s *StaleClients) PlanChanged(before, after plan.Desired) {
-	if keep, lost := retainedPorts(before, after); lost {
-		s.request(after.Key.Addr, keep)
+	had := tcpRanges(before)
+	if keep := had.intersection(tcpRanges(after)); len(keep) < len(had) {
+		s.request(after.Key.Addr, keep, 0)
 	}
 }
 
-// Adopted reports the first plan of a VIP that an earlier process served, perhaps with other ports. It does not block.
-func (s *StaleClients) Adopted(desired plan.Desired) {
-	keep, _ := retainedPorts(desired, desired)
-	s.request(desired.Key.Addr, keep)
+// Added reports the plan of a VIP that had none. inherited means that an earlier process served it, perhaps with other ports.
+func (s *StaleClients) Added(desired plan.Desired, inherited bool) {
+	s.mu.Lock()
+	_, withdrawn := s.pending[desired.Key.Addr]
+	s.mu.Unlock()
+	if inherited || withdrawn {
+		s.request(desired.Key.Addr, tcpRanges(desired), 0)
+	}
 }
 
-// Withdrawn reports that a VIP is no longer served. It does not block.
-func (s *StaleClients) Withdrawn(key netstate.Key) {
-	s.request(key.Addr, nil)
+// Withdrawn reports that a VIP leaves the kernel after linger.
+func (s *StaleClients) Withdrawn(key netstate.Key, linger time.Duration) {
+	s.request(key.Addr, nil, linger)
 }
 
-func (s *StaleClients) request(vip netip.Addr, keep map[uint16]bool) {
+func (s *StaleClients) request(vip netip.Addr, keep ownedRanges, delay time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if earlier := s.pending[vip]; earlier != nil {
-		maps.DeleteFunc(keep, func(port uint16, _ bool) bool { return !earlier.keep[port] })
+		keep = keep.intersection(earlier.keep)
 	}
 	if s.pending == nil {
 		s.pending = map[netip.Addr]*removal{}
 	}
-	s.pending[vip] = &removal{keep: keep, requestedAt: time.Now()}
+	s.pending[vip] = &removal{keep: keep, cutoff: time.Now().Add(delay + programmingTime)}
 }
 
 // startRemoval does not wait, because reading full sets would delay passive detection. It does nothing while
@@ -61,23 +71,23 @@ func (s *StaleClients) request(vip netip.Addr, keep map[uint16]bool) {
 func (s *StaleClients) startRemoval(kernel Kernel, log *slog.Logger) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.running || len(s.pending) == 0 {
+	batch := maps.Clone(s.pending)
+	maps.DeleteFunc(batch, func(_ netip.Addr, r *removal) bool { return time.Now().Before(r.cutoff) })
+	if s.running || len(batch) == 0 {
 		return
 	}
 	s.running = true
-	batch := maps.Clone(s.pending)
 	go func() {
-		if err := s.remove(kernel, batch); err != nil {
+		if err := s.remove(kernel, batch); err != nil && !errors.Is(err, syscall.ENOENT) {
 			log.Warn("Failed to remove the clients of deleted ports", "error", err)
 		}
 	}()
 }
 
 func (s *StaleClients) remove(kernel Kernel, batch map[netip.Addr]*removal) error {
-	start := time.Now()
-	err := kernel.ForgetClients(func(port netip.AddrPort) bool {
+	err := kernel.ForgetClients(func(port netip.AddrPort, connectedAt time.Time) bool {
 		r := batch[port.Addr()]
-		return r != nil && !r.keep[port.Port()]
+		return r != nil && connectedAt.Before(r.cutoff) && !r.keep.contain(port.Port())
 	})
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,9 +96,7 @@ func (s *StaleClients) remove(kernel Kernel, batch map[netip.Addr]*removal) erro
 		return err
 	}
 	for vip, r := range batch {
-		// Clients connect until the plan has reached the kernel, so an early removal is repeated.
-		settled := start.Sub(r.requestedAt) >= pollInterval
-		if settled && s.pending[vip] == r {
+		if s.pending[vip] == r {
 			delete(s.pending, vip)
 		}
 	}

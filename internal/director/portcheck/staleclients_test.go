@@ -1,6 +1,7 @@
 package portcheck
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"syscall"
@@ -16,17 +17,17 @@ import (
 
 // clientSets is the part of the kernel that remembers clients.
 type clientSets struct {
-	withClients []netip.AddrPort
+	withClients map[netip.AddrPort]time.Time
 	dumps       int
 	err         error
 	// blocked delays the result of ForgetClients until it is closed.
 	blocked chan struct{}
 }
 
-func (c *clientSets) ForgetClients(matches func(netip.AddrPort) bool) error {
+func (c *clientSets) ForgetClients(matches func(netip.AddrPort, time.Time) bool) error {
 	c.dumps++
 	if c.err == nil {
-		c.withClients = slices.DeleteFunc(c.withClients, matches)
+		maps.DeleteFunc(c.withClients, matches)
 	}
 	if c.blocked != nil {
 		<-c.blocked
@@ -51,7 +52,7 @@ func planOf(listeners ...listener) (d plan.Desired) {
 			key.Protocol = netstate.UDP
 		}
 		d.State.Services[key] = netstate.Service{}
-		d.State.Guard[netstate.GuardKey{Port: l.port, EndPort: l.endPort}] = netstate.Present{}
+		d.State.Guard[netstate.GuardKey{Protocol: key.Protocol, Port: l.port, EndPort: l.endPort}] = netstate.Present{}
 		d.Owners[key] = types.NamespacedName{Name: l.owner}
 		d.Policies[key] = &plan.Policy{SeveralPorts: l.endPort != 0}
 	}
@@ -66,48 +67,52 @@ func replan(listeners ...listener) step {
 	}
 }
 
-func withdrawn(s *site) { s.checker.Stale.Withdrawn(service.Key) }
+func withdrawn(s *site) { s.checker.Stale.Withdrawn(service.Key, time.Minute) }
 
 func TestClientsEndWithTheirPort(t *testing.T) {
 	http := listener{port: 80}
 	https := listener{port: 443}
-	restarted := func(s *site) { s.checker.Stale.Adopted(planOf(https)) }
+	restarted := func(l ...listener) step { return func(s *site) { s.checker.Stale.Added(planOf(l...), true) } }
+	recreated := func(s *site) { s.checker.Stale.Added(planOf(http), false) }
 	kernelReturns := func(err error) step { return func(s *site) { s.err = err } }
 	connects := func(port uint16) step {
-		return func(s *site) { s.withClients = append(s.withClients, netip.AddrPortFrom(web.Addr(), port)) }
+		return func(s *site) { s.withClients[netip.AddrPortFrom(web.Addr(), port)] = time.Now() }
 	}
-	extended := repeat(1, replan(listener{port: 80, endPort: 90}, https), connects(90))
+	ranged := listener{port: 500, endPort: 510}
+	extended := repeat(1, replan(http, https, ranged), connects(510))
 	for name, c := range map[string]struct {
 		steps []step
 		want  []uint16
 	}{
-		"an added port":          {[]step{replan(http, https, listener{port: 8080})}, []uint16{80, 443}},
-		"a firewall mark":        {[]step{replan(listener{port: 80, marked: true}, https)}, []uint16{80, 443}},
-		"a deleted VIP":          {[]step{withdrawn}, nil},
-		"a deleted port":         {[]step{replan(https)}, []uint16{443}},
-		"another protocol":       {[]step{replan(listener{port: 80, udp: true}, https)}, []uint16{443}},
-		"a new owner":            {[]step{replan(listener{port: 80, owner: "next"}, https)}, []uint16{443}},
-		"changes between polls":  {[]step{replan(https), replan(http, https), replan(http)}, nil},
-		"a longer range":         {[]step{extended}, []uint16{80, 443, 90}},
-		"a shorter range":        {[]step{extended, replan(listener{port: 80, endPort: 85}, https)}, []uint16{80, 443}},
-		"deleted while down":     {[]step{restarted}, []uint16{443}},
-		"a late handshake":       {[]step{withdrawn, idle(2), connects(80)}, nil},
-		"the next owner's users": {[]step{withdrawn, idle(6), connects(80)}, []uint16{80}},
-		"retry":                  {[]step{kernelReturns(syscall.ENOENT), withdrawn, idle(30), kernelReturns(nil)}, nil},
+		"an added port":         {[]step{replan(http, https, listener{port: 8080})}, []uint16{80, 443}},
+		"a firewall mark":       {[]step{replan(listener{port: 80, marked: true}, https)}, []uint16{80, 443}},
+		"a deleted VIP":         {[]step{withdrawn}, nil},
+		"a deleted port":        {[]step{replan(https)}, []uint16{443}},
+		"another protocol":      {[]step{replan(listener{port: 80, udp: true}, https)}, []uint16{443}},
+		"a new owner":           {[]step{replan(listener{port: 80, owner: "next"}, https)}, []uint16{443}},
+		"changes between polls": {[]step{replan(https), replan(http, https), replan(http)}, nil},
+		"a shorter range":       {[]step{extended, replan(http, https, listener{port: 500, endPort: 505})}, []uint16{80, 443}},
+		"a restart":             {[]step{extended, restarted(http, https, ranged)}, []uint16{80, 443, 510}},
+		"deleted while down":    {[]step{restarted(https)}, []uint16{443}},
+		"a lingering VIP":       {[]step{withdrawn, idle(59), connects(80)}, nil},
+		"a recreated VIP":       {[]step{withdrawn, idle(9), recreated, idle(1), connects(80)}, []uint16{80}},
+		"a new owner's client":  {[]step{idle(1), replan(listener{port: 80, owner: "next"}), idle(1), connects(80)}, []uint16{80}},
+		"retry":                 {[]step{kernelReturns(syscall.ENOENT), withdrawn, idle(90), kernelReturns(nil)}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newSite()
-				want := []netip.AddrPort{netip.MustParseAddrPort("192.0.2.2:80")}
-				s.withClients = slices.Clone(want)
+				want := []netip.AddrPort{netip.MustParseAddrPort("192.0.2.0:80")}
+				s.withClients = map[netip.AddrPort]time.Time{want[0]: time.Now()}
 				repeat(1, replan(http, https), connects(80), connects(443))(s)
 				repeat(1, c.steps...)(s)
-				idle(60)(s)
+				idle(70)(s)
 				for _, port := range c.want {
 					want = append(want, netip.AddrPortFrom(web.Addr(), port))
 				}
-				if !slices.Equal(s.withClients, want) {
-					t.Errorf("the ports with clients are %v, want %v", s.withClients, want)
+				got := slices.SortedFunc(maps.Keys(s.withClients), netip.AddrPort.Compare)
+				if !slices.Equal(got, want) {
+					t.Errorf("the ports with clients are %v, want %v", got, want)
 				}
 			})
 		})
@@ -128,9 +133,7 @@ func TestPollDoesNotWaitForARemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite()
 		s.blocked = make(chan struct{})
-		withdrawn(s)
-		time.Sleep(pollInterval)
-		repeat(1, idle(30), withdrawn, idle(30))(s)
+		repeat(2, withdrawn, idle(90))(s)
 		if s.dumps != 1 {
 			t.Errorf("%d removals are running, want 1", s.dumps)
 		}
