@@ -31,13 +31,15 @@ func (o *Observer) ForgetClients(matches func(port netip.AddrPort, connectedAt t
 	return failure
 }
 
-func (o *Observer) matchingClients(f nft.Family, matches func(netip.AddrPort, time.Time) bool) (map[netip.Addr][]nftables.SetElement, error) {
+type clientsByVIP map[netip.Addr][]nftables.SetElement
+
+func (o *Observer) matchingClients(f nft.Family, matches func(netip.AddrPort, time.Time) bool) (clientsByVIP, error) {
 	conn, done, err := o.namespace.Session()
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	byVIP := map[netip.Addr][]nftables.SetElement{}
+	byVIP := clientsByVIP{}
 	s := admitted.in(o.table, f)
 	if !nft.HasSet(conn, s) {
 		return byVIP, nil
