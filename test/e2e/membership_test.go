@@ -108,13 +108,20 @@ func joinsAsStandby(t *testing.T, s *suite) {
 		}
 		return ""
 	})
-	var director v1alpha1.Director
-	if err := s.api.Get(t.Context(), types.NamespacedName{Name: director2}, &director); err != nil {
-		t.Fatal(err)
-	}
-	if len(director.Status.Groups) != 0 || !meta.IsStatusConditionTrue(director.Status.Conditions, v1alpha1.ConditionReady) {
-		t.Errorf("the second director's status is %+v, want Ready and no groups", director.Status)
-	}
+	// The kubelet can report the pod as ready before the director has written its status.
+	await(t, 10*time.Second, func() string {
+		var director v1alpha1.Director
+		if err := s.api.Get(t.Context(), types.NamespacedName{Name: director2}, &director); err != nil {
+			return err.Error()
+		}
+		if len(director.Status.Groups) != 0 {
+			t.Fatalf("the second director has the groups %v, want none", director.Status.Groups)
+		}
+		if !meta.IsStatusConditionTrue(director.Status.Conditions, v1alpha1.ConditionReady) {
+			return fmt.Sprintf("the second director's conditions are %+v, want Ready", director.Status.Conditions)
+		}
+		return ""
+	})
 	// Only the active director answers ARP.
 	s.wantNeighbor(t, vip, director1)
 }
