@@ -13,8 +13,11 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// programmingTime is how long a plan may take to reach the kernel. Until then, clients connect to the old owner.
-const programmingTime = 500 * time.Millisecond
+// Clients connect to a port's old owner until the new plan has reached the kernel.
+const (
+	usualProgrammingTime = 500 * time.Millisecond
+	slowProgrammingTime  = 10 * time.Second
+)
 
 // StaleClients removes the clients that the kernel remembers for a port, once the port is deleted or has a new owner.
 // That owner may refuse them by policy, which would look like an outage.
@@ -29,32 +32,43 @@ type StaleClients struct {
 type removal struct {
 	keep   ownedRanges
 	cutoff time.Time
+	// next, if set, covers the later clients of ports that have no owner.
+	next *removal
 }
 
 // PlanChanged reports that a served VIP has a new plan.
 func (s *StaleClients) PlanChanged(before, after plan.Desired) {
 	had := tcpRanges(before)
-	if keep := had.intersection(tcpRanges(after)); len(keep) < len(had) {
-		s.request(after.Key.Addr, keep, 0)
+	has := tcpRanges(after)
+	if maps.Equal(had, has) {
+		return
+	}
+	keep := had.intersection(has)
+	if !maps.Equal(keep, had) || s.isPending(after.Key) {
+		s.request(after.Key.Addr, keep, has, 0)
 	}
 }
 
 // Added reports the plan of a VIP that had none. inherited means that an earlier process served it, perhaps with other ports.
 func (s *StaleClients) Added(desired plan.Desired, inherited bool) {
-	s.mu.Lock()
-	_, withdrawn := s.pending[desired.Key.Addr]
-	s.mu.Unlock()
-	if inherited || withdrawn {
-		s.request(desired.Key.Addr, tcpRanges(desired), 0)
+	if inherited || s.isPending(desired.Key) {
+		served := tcpRanges(desired)
+		s.request(desired.Key.Addr, served, served, 0)
 	}
 }
 
 // Withdrawn reports that a VIP leaves the kernel after linger.
 func (s *StaleClients) Withdrawn(key netstate.Key, linger time.Duration) {
-	s.request(key.Addr, nil, linger)
+	s.request(key.Addr, nil, nil, linger)
 }
 
-func (s *StaleClients) request(vip netip.Addr, keep ownedRanges, delay time.Duration) {
+func (s *StaleClients) isPending(key netstate.Key) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.pending[key.Addr] != nil
+}
+
+func (s *StaleClients) request(vip netip.Addr, keep, served ownedRanges, linger time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if earlier := s.pending[vip]; earlier != nil {
@@ -63,7 +77,9 @@ func (s *StaleClients) request(vip netip.Addr, keep ownedRanges, delay time.Dura
 	if s.pending == nil {
 		s.pending = map[netip.Addr]*removal{}
 	}
-	s.pending[vip] = &removal{keep: keep, cutoff: time.Now().Add(delay + programmingTime)}
+	now := time.Now()
+	next := &removal{keep: served, cutoff: now.Add(linger + slowProgrammingTime)}
+	s.pending[vip] = &removal{keep: keep, cutoff: now.Add(usualProgrammingTime), next: next}
 }
 
 // startRemoval does not wait, because reading full sets would delay passive detection. It does nothing while
@@ -96,7 +112,12 @@ func (s *StaleClients) remove(kernel Kernel, batch map[netip.Addr]*removal) erro
 		return err
 	}
 	for vip, r := range batch {
-		if s.pending[vip] == r {
+		if s.pending[vip] != r {
+			continue
+		}
+		if r.next != nil {
+			s.pending[vip] = r.next
+		} else {
 			delete(s.pending, vip)
 		}
 	}

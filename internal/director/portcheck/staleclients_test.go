@@ -97,6 +97,10 @@ func TestClientsEndWithTheirPort(t *testing.T) {
 		"a lingering VIP":       {[]step{withdrawn, idle(59), connects(80)}, nil},
 		"a recreated VIP":       {[]step{withdrawn, idle(9), recreated, idle(1), connects(80)}, []uint16{80}},
 		"a new owner's client":  {[]step{idle(1), replan(listener{port: 80, owner: "next"}), idle(1), connects(80)}, []uint16{80}},
+		"a longer range":        {[]step{extended, replan(http, https, listener{port: 500, endPort: 520})}, []uint16{80, 443, 510}},
+		"a slow kernel":         {[]step{replan(https), idle(5), connects(80)}, []uint16{443}},
+		"a port that returns":   {[]step{replan(https), idle(5), replan(http, https), idle(1), connects(80)}, []uint16{80, 443}},
+		"a restart in linger":   {[]step{withdrawn, idle(5), func(s *site) { s.checker = newSite().checker }}, nil},
 		"retry":                 {[]step{kernelReturns(syscall.ENOENT), withdrawn, idle(90), kernelReturns(nil)}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -139,8 +143,8 @@ func TestPollDoesNotWaitForARemoval(t *testing.T) {
 		}
 		close(s.blocked)
 		idle(30)(s)
-		if s.dumps != 2 {
-			t.Errorf("%d removals ran, want 2: one was requested during the first", s.dumps)
+		if s.dumps != 3 {
+			t.Errorf("%d removals ran, want 3: the second withdrawal needs two", s.dumps)
 		}
 	})
 }
