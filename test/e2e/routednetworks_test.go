@@ -81,6 +81,16 @@ func forwardsBehindRouter(t *testing.T, s *suite) {
 			t.Error(err)
 		}
 	})
+	// Until a director learns of the move, it sends connections to an address that no longer exists.
+	tunnel := s.internalIP(worker) + ":80 "
+	for _, node := range []string{director1, director2} {
+		await(t, 10*time.Second, func() string {
+			if table := s.run(t, node, "ipvsadm", "-Sn"); !strings.Contains(table, tunnel) {
+				return node + " has no tunnel to the worker:\n" + table
+			}
+			return ""
+		})
+	}
 	sharesEvenly(t, s)
 	s.requestFromNodes(t, "while the worker is behind a router")
 	// Leave only the pods behind the router.
