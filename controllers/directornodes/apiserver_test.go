@@ -79,7 +79,7 @@ func TestManagerChangesOnlyItsNodeLabels(t *testing.T) {
 	}
 	ctx, end := context.WithTimeout(t.Context(), time.Minute)
 	defer end()
-	nodes, err := admin.Watch(ctx, &corev1.NodeList{})
+	nodes, err := admin.Watch(ctx, &corev1.NodeList{}, apiserver.FromVersion("0"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,24 +31,28 @@ type cluster struct {
 	failed *corev1.PodStatus
 }
 
-// follow calls do for each new object of a kind.
+// follow calls do in the background for each new object of a kind.
 func follow[T client.Object](ctx context.Context, c cluster, list client.ObjectList, do func(T) error) {
-	events, err := c.api.Watch(ctx, list)
-	if err != nil {
-		c.t.Error(err)
-		return
+	if err := c.api.List(ctx, list); err != nil {
+		c.t.Fatal(err)
 	}
-	for event := range events.ResultChan() {
-		if object, ok := event.Object.(T); ok && event.Type == watch.Added {
-			if err := do(object); err != nil && ctx.Err() == nil {
-				c.t.Error(err)
+	events, err := c.api.Watch(ctx, list, apiserver.FromVersion(list.GetResourceVersion()))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	go func() {
+		for event := range events.ResultChan() {
+			if object, ok := event.Object.(T); ok && event.Type == watch.Added {
+				if err := do(object); err != nil && ctx.Err() == nil {
+					c.t.Error(err)
+				}
 			}
 		}
-	}
+	}()
 }
 
 func (c cluster) run(ctx context.Context) {
-	go follow(ctx, c, &appsv1.DaemonSetList{}, func(set *appsv1.DaemonSet) error {
+	follow(ctx, c, &appsv1.DaemonSetList{}, func(set *appsv1.DaemonSet) error {
 		var errs error
 		for _, node := range []string{"node-a", "node-b"} {
 			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: set.Namespace, GenerateName: "answers-", Labels: set.Spec.Template.Labels}, Spec: set.Spec.Template.Spec}
@@ -58,7 +62,7 @@ func (c cluster) run(ctx context.Context) {
 		set.Status = appsv1.DaemonSetStatus{DesiredNumberScheduled: 2, NumberReady: 2, ObservedGeneration: set.Generation}
 		return errors.Join(errs, c.api.Status().Update(ctx, set))
 	})
-	go follow(ctx, c, &corev1.ServiceList{}, func(service *corev1.Service) error {
+	follow(ctx, c, &corev1.ServiceList{}, func(service *corev1.Service) error {
 		if service.Spec.Type != corev1.ServiceTypeLoadBalancer {
 			return nil
 		}
@@ -68,7 +72,7 @@ func (c cluster) run(ctx context.Context) {
 		}}
 		return c.api.Status().Update(ctx, service)
 	})
-	go follow(ctx, c, &corev1.PodList{}, func(pod *corev1.Pod) error {
+	follow(ctx, c, &corev1.PodList{}, func(pod *corev1.Pod) error {
 		args := pod.Spec.Containers[0].Args
 		if len(args) == 0 || args[0] != ArgClient {
 			return nil

@@ -219,13 +219,16 @@ func (t Test) outcome(ctx context.Context, pod *corev1.Pod) ([]string, error) {
 func await[T client.Object](ctx context.Context, api client.WithWatch, list client.ObjectList, object T, done func(T) (bool, string)) error {
 	why := "the object does not exist"
 	for {
-		events, err := api.Watch(ctx, list, client.InNamespace(object.GetNamespace()), client.MatchingFields{"metadata.name": object.GetName()})
+		// With an etcd that lacks progress notifications, a watch from the latest version can time out.
+		anyVersion := &client.ListOptions{Namespace: object.GetNamespace(), Raw: &metav1.ListOptions{ResourceVersion: "0"}}
+		events, err := api.Watch(ctx, list, anyVersion, client.MatchingFields{"metadata.name": object.GetName()})
 		if err != nil {
 			return fmt.Errorf("watching %s: %w; %s", object.GetName(), err, why)
 		}
 		for event := range events.ResultChan() {
 			current, ok := event.Object.(T)
-			if !ok {
+			// The watch cache may still have an earlier run's object of that name.
+			if !ok || current.GetUID() != object.GetUID() {
 				continue
 			}
 			var ready bool

@@ -60,7 +60,7 @@ func TestTwoManagersAllocateDistinctAddresses(t *testing.T) {
 
 	begin = time.Now()
 	users := map[string]string{}
-	services, err := directors.Watch(t.Context(), &corev1.ServiceList{}, client.InNamespace("shop"))
+	services, err := directors.Watch(t.Context(), &corev1.ServiceList{}, client.InNamespace("shop"), apiserver.FromVersion("0"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,9 +160,7 @@ func install(t *testing.T, api client.Client) {
 
 // announce writes the status of each new VirtualServer as an announcing director would.
 func announce(ctx context.Context, api client.WithWatch) {
-	// With an etcd that lacks progress notifications, a watch from the latest version can time out.
-	anyVersion := &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}}
-	servers, err := api.Watch(ctx, &v1alpha1.VirtualServerList{}, anyVersion)
+	servers, err := api.Watch(ctx, &v1alpha1.VirtualServerList{}, apiserver.FromVersion("0"))
 	if err != nil {
 		return // The test then fails, because no Service gets an address.
 	}

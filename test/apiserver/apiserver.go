@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	apiruntime "k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
@@ -105,6 +106,12 @@ func Run(t *testing.T, mgr manager.Manager) {
 			t.Error(err)
 		}
 	})
+}
+
+// FromVersion starts a watch after a resource version, or for "0" with the cached objects. A watch
+// without a version can time out, because older releases of etcd lack progress notifications.
+func FromVersion(version string) client.ListOption {
+	return &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: version}}
 }
 
 func crdDirectory() string {
