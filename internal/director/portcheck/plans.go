@@ -76,6 +76,10 @@ func tcpRanges(desired plan.Desired) ownedRanges {
 func (ranges ownedRanges) intersection(other ownedRanges) ownedRanges {
 	both := ownedRanges{}
 	for r := range ranges {
+		if other[r] {
+			both[r] = true // Only changed ranges need the search below.
+			continue
+		}
 		for o := range other {
 			overlap := ownedRange{max(r.first, o.first), min(r.last, o.last), r.owner}
 			if r.owner == o.owner && overlap.first <= overlap.last {

@@ -123,6 +123,17 @@ func TestClientsEndWithTheirPort(t *testing.T) {
 	}
 }
 
+func TestPortsOfAPersistenceGroupHaveItsOwner(t *testing.T) {
+	desired := planOf(listener{port: 80, owner: "shop", marked: true})
+	first := netstate.ServicePort{Protocol: netstate.TCP, Number: 80}
+	desired.State.Guard[netstate.GuardKey{Protocol: netstate.TCP, Port: 443, For: first}] = netstate.Present{}
+	shop := types.NamespacedName{Name: "shop"}
+	want := ownedRanges{{80, 80, shop}: true, {443, 443, shop}: true}
+	if got := tcpRanges(desired); !maps.Equal(got, want) {
+		t.Errorf("tcpRanges() = %v, want %v", got, want)
+	}
+}
+
 func TestUnchangedPortsNeedNoDump(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite()
