@@ -36,6 +36,16 @@ type removal struct {
 	next *removal
 }
 
+// withServed returns a copy whose last pass keeps the served ports.
+func (r removal) withServed(served ownedRanges) *removal {
+	if r.next == nil {
+		r.keep = served
+	} else {
+		r.next = r.next.withServed(served)
+	}
+	return &r
+}
+
 // PlanChanged reports that a served VIP has a new plan.
 func (s *StaleClients) PlanChanged(before, after plan.Desired) {
 	had := tcpRanges(before)
@@ -44,8 +54,19 @@ func (s *StaleClients) PlanChanged(before, after plan.Desired) {
 		return
 	}
 	keep := had.intersection(has)
-	if !maps.Equal(keep, had) || s.isPending(after.Key) {
+	if maps.Equal(keep, had) {
+		s.portsAdded(after.Key.Addr, has)
+	} else {
 		s.request(after.Key.Addr, keep, has, 0)
+	}
+}
+
+// portsAdded exempts new ports from the last pass of a pending removal, without delaying it.
+func (s *StaleClients) portsAdded(vip netip.Addr, served ownedRanges) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r := s.pending[vip]; r != nil {
+		s.pending[vip] = r.withServed(served)
 	}
 }
 
@@ -78,7 +99,8 @@ func (s *StaleClients) request(vip netip.Addr, keep, served ownedRanges, linger 
 		s.pending = map[netip.Addr]*removal{}
 	}
 	now := time.Now()
-	next := &removal{keep: served, cutoff: now.Add(linger + slowProgrammingTime)}
+	lastPass := max(linger+usualProgrammingTime, slowProgrammingTime)
+	next := &removal{keep: served, cutoff: now.Add(lastPass)}
 	s.pending[vip] = &removal{keep: keep, cutoff: now.Add(usualProgrammingTime), next: next}
 }
 

@@ -100,6 +100,8 @@ func TestClientsEndWithTheirPort(t *testing.T) {
 		"a longer range":        {[]step{extended, replan(http, https, listener{port: 500, endPort: 520})}, []uint16{80, 443, 510}},
 		"a slow kernel":         {[]step{replan(https), idle(5), connects(80)}, []uint16{443}},
 		"a port that returns":   {[]step{replan(https), idle(5), replan(http, https), idle(1), connects(80)}, []uint16{80, 443}},
+		"a new port's client":   {[]step{replan(https), idle(5), replan(https, ranged), connects(510)}, []uint16{443, 510}},
+		"a VIP that is reused":  {[]step{withdrawn, idle(30), connects(443), idle(35), recreated, connects(80)}, []uint16{80}},
 		"a restart in linger":   {[]step{withdrawn, idle(5), func(s *site) { s.checker = newSite().checker }}, nil},
 		"retry":                 {[]step{kernelReturns(syscall.ENOENT), withdrawn, idle(90), kernelReturns(nil)}, nil},
 	} {
@@ -140,6 +142,22 @@ func TestUnchangedPortsNeedNoDump(t *testing.T) {
 		repeat(10, replan(listener{port: 80}, listener{port: 90, endPort: 99}), success, idle(3))(s)
 		if s.dumps != 0 {
 			t.Errorf("read the clients %d times, want never", s.dumps)
+		}
+	})
+}
+
+func TestAddedPortsDoNotRepeatARemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite()
+		listeners := []listener{{port: 80}}
+		replan(listeners...)(s)
+		s.checker.Stale.Added(s.desired, true)
+		for i := range uint16(20) {
+			listeners = append(listeners, listener{port: 8000 + i})
+			repeat(1, replan(listeners...), idle(5))(s)
+		}
+		if s.dumps != 2 {
+			t.Errorf("read the clients %d times, want 2 for the restart", s.dumps)
 		}
 	})
 }
