@@ -4,6 +4,7 @@ package lifecycle
 
 import (
 	"context"
+	"errors"
 	"math"
 	"net"
 	"net/netip"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -161,7 +163,12 @@ func (c *traffic) openTo(host, address string, timeout time.Duration) (conn net.
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	dial := network.DialFrom(host, func() int { return 1024 + int(c.ports.Add(1))%6000 })
-	if conn, err = dial(ctx, "tcp", address); err != nil {
+	conn, err = dial(ctx, "tcp", address)
+	// The counter can wrap around to a port whose socket is in TIME_WAIT. Nothing was sent then.
+	for errors.Is(err, syscall.EADDRINUSE) && ctx.Err() == nil {
+		conn, err = dial(ctx, "tcp", address)
+	}
+	if err != nil {
 		return nil, "", err
 	}
 	deadline, _ := ctx.Deadline()
