@@ -46,8 +46,11 @@ func excludeNodes(c *trial) {
 }
 
 func addSecondInterface(c *trial) {
+	const mac = "52:54:00:00:11:1d"
 	node := activeNode(c).Name
 	c.change("", "ip link add second master lan up type veth peer name eth3 netns "+node, "ip link delete second")
-	ipOn(c.t, node, "address add 192.168.11.29/24 dev eth3 metric 200", "link set eth3 up")
-	c.sh(c.desk.Name, "ip neigh flush dev eth0")
+	ipOn(c.t, node, "address add 192.168.11.29/24 dev eth3 metric 200", "link set eth3 address "+mac+" up")
+	// The entry is static, because an announcement would otherwise move the client within its
+	// connection, and reset it. See docs/reference/limits.md.
+	c.sh(c.desk.Name, "ip neigh replace $VIP dev eth0 lladdr "+mac)
 }

@@ -35,8 +35,8 @@ func (e *evidence) conflict() (finding, bool) {
 		}
 	}
 	slices.Sort(notes)
-	// This is no failure, because every director forwards the VIP's packets.
-	return untested(OK, "%s announces the VIP, but clients can also resolve it to a director's second interface", e.active).
+	// This is no failure, because new connections work through either interface.
+	return untested(OK, "%s announces the VIP, but clients can also resolve it to a director's second interface, and lose connections", e.active).
 		with(slices.Compact(notes)...), len(notes) > 0
 }
 
