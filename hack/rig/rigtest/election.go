@@ -61,7 +61,7 @@ func (r *Rig) AwaitHolder(t *testing.T, want *Node) {
 }
 
 // AwaitCandidates waits until all directors are ready and could take over, and one holds the Lease.
-// At that point no kernel answers for a VIP by itself, as that of a lone director does.
+// At that point no kernel answers for a VIP by itself, unless the rig has only one director.
 func (r *Rig) AwaitCandidates(t *testing.T) {
 	t.Helper()
 	for _, node := range r.Directors {
@@ -70,7 +70,9 @@ func (r *Rig) AwaitCandidates(t *testing.T) {
 	Eventually(t, 3*time.Minute, func() error {
 		for _, node := range r.Directors {
 			conditions := node.DirectorStatus(t).Conditions
-			if !meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionCandidate) || meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionKernelAnswers) {
+			candidate := meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionCandidate)
+			missesPeers := len(r.Directors) > 1 && meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionKernelAnswers)
+			if !candidate || missesPeers {
 				return fmt.Errorf("%s is not a candidate, or its kernel answers: %+v", node, conditions)
 			}
 		}
