@@ -199,6 +199,11 @@ func TestFlowCacheSoak(t *testing.T) {
 		t.Log("the slabs that have grown most, with their used and allocated KiB:\n" + rigtest.Sh(t, "", slabGrowth))
 		return entries, grownMiB
 	}
+	// Memory that the kernel frees soon after the setup would hide the growth of the first half.
+	const warmUpPorts = 80
+	atStart := kernelMiB(t)
+	s.endConnections(t, controlPorts-warmUpPorts, warmUpPorts)
+	t.Logf("the warm-up has changed the kernel's memory by %d MiB", kernelMiB(t)-atStart)
 	want, without := soak(controlPorts)
 	s.restartAgents(t, true)
 	got, with := soak(cachedPorts)
