@@ -35,9 +35,9 @@ func (e *evidence) conflict() (finding, bool) {
 		}
 	}
 	slices.Sort(notes)
+	const warning = "%s announces the VIP, but clients can also resolve it to a director's second interface, and lose connections"
 	// This is no failure, because new connections work through either interface.
-	return untested(OK, "%s announces the VIP, but clients can also resolve it to a director's second interface, and lose connections", e.active).
-		with(slices.Compact(notes)...), len(notes) > 0
+	return untested(OK, warning, e.active).with(slices.Compact(notes)...), len(notes) > 0
 }
 
 func announcesFrom(pool []v1alpha1.Director, mac string) bool {
