@@ -2,6 +2,7 @@ package portcheck
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -94,6 +95,25 @@ func (ranges ownedRanges) contain(port uint16) bool {
 	for r := range ranges {
 		if r.first <= port && port <= r.last {
 			return true
+		}
+	}
+	return false
+}
+
+// without returns the ranges that other lacks. It compares whole ranges.
+func (ranges ownedRanges) without(other ownedRanges) ownedRanges {
+	rest := maps.Clone(ranges)
+	maps.DeleteFunc(rest, func(r ownedRange, _ bool) bool { return other[r] })
+	return rest
+}
+
+// overlap reports whether a port is in both, whoever owns it.
+func (ranges ownedRanges) overlap(other ownedRanges) bool {
+	for r := range ranges {
+		for o := range other {
+			if max(r.first, o.first) <= min(r.last, o.last) {
+				return true
+			}
 		}
 	}
 	return false

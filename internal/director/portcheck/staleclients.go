@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"math"
 	"net/netip"
 	"sync"
 	"syscall"
@@ -11,12 +12,6 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
-)
-
-// Clients connect to a port's old owner until the new plan has reached the kernel.
-const (
-	usualProgrammingTime = 500 * time.Millisecond
-	slowProgrammingTime  = 10 * time.Second
 )
 
 // StaleClients removes the clients that the kernel remembers for a port, once the port is deleted or has a new owner.
@@ -28,24 +23,6 @@ type StaleClients struct {
 	running bool
 }
 
-// removal covers the clients that connected to a VIP before the cutoff, except on the ports in keep. It is immutable.
-type removal struct {
-	keep   ownedRanges
-	cutoff time.Time
-	// next, if set, covers the later clients of ports that have no owner.
-	next *removal
-}
-
-// withServed returns a copy whose last pass keeps the served ports.
-func (r removal) withServed(served ownedRanges) *removal {
-	if r.next == nil {
-		r.keep = served
-	} else {
-		r.next = r.next.withServed(served)
-	}
-	return &r
-}
-
 // PlanChanged reports that a served VIP has a new plan.
 func (s *StaleClients) PlanChanged(before, after plan.Desired) {
 	had := tcpRanges(before)
@@ -54,54 +31,61 @@ func (s *StaleClients) PlanChanged(before, after plan.Desired) {
 		return
 	}
 	keep := had.intersection(has)
-	if maps.Equal(keep, had) {
-		s.portsAdded(after.Key.Addr, has)
-	} else {
-		s.request(after.Key.Addr, keep, has, 0)
-	}
-}
-
-// portsAdded exempts new ports from the last pass of a pending removal, without delaying it.
-func (s *StaleClients) portsAdded(vip netip.Addr, served ownedRanges) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r := s.pending[vip]; r != nil {
-		s.pending[vip] = r.withServed(served)
+	if maps.Equal(keep, had) {
+		s.portsAdded(after.Key.Addr, had, has)
+	} else {
+		s.request(after.Key.Addr, portChange{keep: keep, served: has, deleted: had.without(keep)})
 	}
 }
 
 // Added reports the plan of a VIP that had none. inherited means that an earlier process served it, perhaps with other ports.
 func (s *StaleClients) Added(desired plan.Desired, inherited bool) {
-	if inherited || s.isPending(desired.Key) {
-		served := tcpRanges(desired)
-		s.request(desired.Key.Addr, served, served, 0)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	vip := desired.Key.Addr
+	earlier := s.pending[vip]
+	if earlier == nil && !inherited {
+		return
+	}
+	served := tcpRanges(desired)
+	inKernel := inherited || earlier.next != nil
+	if inKernel {
+		s.request(vip, portChange{keep: served, served: served})
+	} else {
+		s.portsAdded(vip, nil, served)
 	}
 }
 
 // Withdrawn reports that a VIP leaves the kernel after linger.
 func (s *StaleClients) Withdrawn(key netstate.Key, linger time.Duration) {
-	s.request(key.Addr, nil, nil, linger)
-}
-
-func (s *StaleClients) isPending(key netstate.Key) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.pending[key.Addr] != nil
+	allPorts := ownedRanges{{last: math.MaxUint16}: true}
+	s.request(key.Addr, portChange{deleted: allPorts, linger: linger})
 }
 
-func (s *StaleClients) request(vip netip.Addr, keep, served ownedRanges, linger time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if earlier := s.pending[vip]; earlier != nil {
-		keep = keep.intersection(earlier.keep)
+// portsAdded exempts new ports from the last pass of a pending removal, without delaying it.
+// A port that was just deleted first loses the clients that it has so far. The caller holds mu.
+func (s *StaleClients) portsAdded(vip netip.Addr, had, has ownedRanges) {
+	r := s.pending[vip]
+	if r == nil {
+		return
 	}
+	r = r.withServed(has)
+	if has.without(had).overlap(r.lastPass().deleted) {
+		r = r.withPass(had, time.Now())
+	}
+	s.pending[vip] = r
+}
+
+// request replaces the pending removal of a VIP by one that also covers the change. The caller holds mu.
+func (s *StaleClients) request(vip netip.Addr, change portChange) {
 	if s.pending == nil {
 		s.pending = map[netip.Addr]*removal{}
 	}
-	now := time.Now()
-	lastPass := max(linger+usualProgrammingTime, slowProgrammingTime)
-	next := &removal{keep: served, cutoff: now.Add(lastPass)}
-	s.pending[vip] = &removal{keep: keep, cutoff: now.Add(usualProgrammingTime), next: next}
+	s.pending[vip] = newRemoval(change, s.pending[vip], time.Now())
 }
 
 // startRemoval does not wait, because reading full sets would delay passive detection. It does nothing while

@@ -72,6 +72,7 @@ func withdrawn(s *site) { s.checker.Stale.Withdrawn(service.Key, time.Minute) }
 func TestClientsEndWithTheirPort(t *testing.T) {
 	http := listener{port: 80}
 	https := listener{port: 443}
+	next := listener{port: 80, owner: "next"}
 	restarted := func(l ...listener) step { return func(s *site) { s.checker.Stale.Added(planOf(l...), true) } }
 	recreated := func(s *site) { s.checker.Stale.Added(planOf(http), false) }
 	kernelReturns := func(err error) step { return func(s *site) { s.err = err } }
@@ -89,19 +90,23 @@ func TestClientsEndWithTheirPort(t *testing.T) {
 		"a deleted VIP":         {[]step{withdrawn}, nil},
 		"a deleted port":        {[]step{replan(https)}, []uint16{443}},
 		"another protocol":      {[]step{replan(listener{port: 80, udp: true}, https)}, []uint16{443}},
-		"a new owner":           {[]step{replan(listener{port: 80, owner: "next"}, https)}, []uint16{443}},
+		"a new owner":           {[]step{replan(next, https)}, []uint16{443}},
 		"changes between polls": {[]step{replan(https), replan(http, https), replan(http)}, nil},
 		"a shorter range":       {[]step{extended, replan(http, https, listener{port: 500, endPort: 505})}, []uint16{80, 443}},
 		"a restart":             {[]step{extended, restarted(http, https, ranged)}, []uint16{80, 443, 510}},
 		"deleted while down":    {[]step{restarted(https)}, []uint16{443}},
 		"a lingering VIP":       {[]step{withdrawn, idle(59), connects(80)}, nil},
 		"a recreated VIP":       {[]step{withdrawn, idle(9), recreated, idle(1), connects(80)}, []uint16{80}},
-		"a new owner's client":  {[]step{idle(1), replan(listener{port: 80, owner: "next"}), idle(1), connects(80)}, []uint16{80}},
+		"a new owner's client":  {[]step{idle(1), replan(next), idle(1), connects(80)}, []uint16{80}},
 		"a longer range":        {[]step{extended, replan(http, https, listener{port: 500, endPort: 520})}, []uint16{80, 443, 510}},
 		"a slow kernel":         {[]step{replan(https), idle(5), connects(80)}, []uint16{443}},
 		"a port that returns":   {[]step{replan(https), idle(5), replan(http, https), idle(1), connects(80)}, []uint16{80, 443}},
 		"a new port's client":   {[]step{replan(https), idle(5), replan(https, ranged), connects(510)}, []uint16{443, 510}},
 		"a VIP that is reused":  {[]step{withdrawn, idle(30), connects(443), idle(35), recreated, connects(80)}, []uint16{80}},
+		"a slow handover":       {[]step{replan(https), idle(2), connects(80), idle(3), replan(next, https)}, []uint16{443}},
+		"a fast handover":       {[]step{replan(https), idle(5), replan(next, https), connects(80)}, []uint16{80, 443}},
+		"a slow end of linger":  {[]step{withdrawn, idle(63), connects(80)}, nil},
+		"the same, then reused": {[]step{withdrawn, idle(63), connects(80), idle(2), recreated}, nil},
 		"a restart in linger":   {[]step{withdrawn, idle(5), func(s *site) { s.checker = newSite().checker }}, nil},
 		"retry":                 {[]step{kernelReturns(syscall.ENOENT), withdrawn, idle(90), kernelReturns(nil)}, nil},
 	} {
@@ -172,8 +177,8 @@ func TestPollDoesNotWaitForARemoval(t *testing.T) {
 		}
 		close(s.blocked)
 		idle(30)(s)
-		if s.dumps != 3 {
-			t.Errorf("%d removals ran, want 3: the second withdrawal needs two", s.dumps)
+		if s.dumps != 4 {
+			t.Errorf("%d removals ran, want 4: the second withdrawal needs three", s.dumps)
 		}
 	})
 }
