@@ -1,7 +1,7 @@
 package portcheck
 
 import (
-	"maps"
+	"slices"
 	"time"
 )
 
@@ -20,62 +20,72 @@ type portChange struct {
 	linger time.Duration
 }
 
-// removal covers the clients that connected to a VIP before the cutoff, except on the ports in keep. It is immutable.
-type removal struct {
+// pass covers the clients that connected to a VIP before the cutoff, except on the ports in keep.
+type pass struct {
 	keep   ownedRanges
 	cutoff time.Time
-	// deleted is set on the last pass. It has the ranges that a slow kernel may still forward to their old owner.
-	deleted ownedRanges
-	// next, if set, covers the later clients of ports that have no owner.
-	next *removal
 }
 
-// newRemoval returns the passes for a change. They also cover the earlier removal, which may be nil.
-func newRemoval(change portChange, earlier *removal, now time.Time) *removal {
+// maxDuePasses limits a VIP's passes while the kernel cannot be read.
+const maxDuePasses = 8
+
+// removal holds the passes of one VIP, in the order of their cutoffs.
+type removal struct {
+	// due passes have reached their cutoff, so later changes of the plan do not affect them.
+	due []pass
+	// The last scheduled pass covers the clients that a slow kernel gave to the deleted ranges.
+	scheduled []pass
+	deleted   ownedRanges
+}
+
+// advance makes the passes due that have reached their cutoff. Call it before the other methods.
+func (r *removal) advance(now time.Time) {
+	for len(r.scheduled) > 0 && !now.Before(r.scheduled[0].cutoff) {
+		r.due = append(r.due, r.scheduled[0])
+		r.scheduled = r.scheduled[1:]
+	}
+	if len(r.scheduled) == 0 {
+		r.deleted = nil
+	}
+	for len(r.due) > maxDuePasses {
+		// Merged passes remove more clients, which cannot cause a false alarm.
+		r.due[1].keep = r.due[1].keep.intersection(r.due[0].keep)
+		r.due = slices.Delete(r.due, 0, 1)
+	}
+}
+
+// oldPlanInKernel reports whether a kernel of the usual speed still has the plan from before the last change.
+func (r *removal) oldPlanInKernel() bool { return len(r.scheduled) > 1 }
+
+// schedule replaces the scheduled passes by ones that also cover the change.
+func (r *removal) schedule(change portChange, now time.Time) {
 	keep := change.keep
-	deleted := ownedRanges{}
-	for r := range change.deleted {
-		// Without the owner, a port that keeps changing hands has one entry.
-		deleted[ownedRange{first: r.first, last: r.last}] = true
+	if len(r.scheduled) > 0 {
+		keep = keep.intersection(r.scheduled[0].keep)
 	}
-	if earlier != nil {
-		keep = keep.intersection(earlier.keep)
-		maps.Copy(deleted, earlier.lastPass().deleted)
-	}
+	r.scheduled = []pass{{keep, now.Add(usualProgrammingTime)}}
 	effective := now.Add(change.linger)
-	next := &removal{keep: change.served, cutoff: effective.Add(slowProgrammingTime), deleted: deleted}
 	if change.linger > 0 {
-		next = &removal{keep: change.served, cutoff: effective.Add(usualProgrammingTime), next: next}
+		r.scheduled = append(r.scheduled, pass{change.served, effective.Add(usualProgrammingTime)})
 	}
-	return &removal{keep: keep, cutoff: now.Add(usualProgrammingTime), next: next}
+	r.scheduled = append(r.scheduled, pass{change.served, effective.Add(slowProgrammingTime)})
+	if r.deleted == nil {
+		r.deleted = ownedRanges{}
+	}
+	for ports := range change.deleted {
+		// Without the owner, a port that keeps changing owners has one entry.
+		r.deleted[ownedRange{first: ports.first, last: ports.last}] = true
+	}
 }
 
-// withPass returns a copy that also covers the clients before the cutoff, except on the ports in keep.
-// A first pass that has not run yet is extended instead, so that frequent changes add no passes.
-func (r removal) withPass(keep ownedRanges, cutoff time.Time) *removal {
-	if r.next == nil {
-		return &removal{keep: keep, cutoff: cutoff, next: &r}
+// portsAdded exempts new ports from the last pass, without delaying it.
+// A port that was just deleted loses the clients that it has so far.
+func (r *removal) portsAdded(had, has ownedRanges, now time.Time) {
+	if len(r.scheduled) == 0 {
+		return
 	}
-	r.keep = r.keep.intersection(keep)
-	if r.cutoff.Before(cutoff) {
-		r.cutoff = cutoff
+	r.scheduled[len(r.scheduled)-1].keep = has
+	if has.without(had).overlap(r.deleted) {
+		r.due = append(r.due, pass{had, now})
 	}
-	return &r
-}
-
-// withServed returns a copy whose last pass keeps the served ports.
-func (r removal) withServed(served ownedRanges) *removal {
-	if r.next == nil {
-		r.keep = served
-	} else {
-		r.next = r.next.withServed(served)
-	}
-	return &r
-}
-
-func (r *removal) lastPass() *removal {
-	for r.next != nil {
-		r = r.next
-	}
-	return r
 }

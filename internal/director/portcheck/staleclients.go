@@ -1,11 +1,13 @@
 package portcheck
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"maps"
 	"math"
 	"net/netip"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -31,61 +33,50 @@ func (s *StaleClients) PlanChanged(before, after plan.Desired) {
 		return
 	}
 	keep := had.intersection(has)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if maps.Equal(keep, had) {
-		s.portsAdded(after.Key.Addr, had, has)
-	} else {
-		s.request(after.Key.Addr, portChange{keep: keep, served: has, deleted: had.without(keep)})
-	}
+	s.update(after.Key.Addr, func(r *removal, now time.Time) {
+		if maps.Equal(keep, had) {
+			r.portsAdded(had, has, now)
+		} else {
+			r.schedule(portChange{keep: keep, served: has, deleted: had.without(keep)}, now)
+		}
+	})
 }
 
 // Added reports the plan of a VIP that had none. inherited means that an earlier process served it, perhaps with other ports.
 func (s *StaleClients) Added(desired plan.Desired, inherited bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	vip := desired.Key.Addr
-	earlier := s.pending[vip]
-	if earlier == nil && !inherited {
-		return
-	}
 	served := tcpRanges(desired)
-	inKernel := inherited || earlier.next != nil
-	if inKernel {
-		s.request(vip, portChange{keep: served, served: served})
-	} else {
-		s.portsAdded(vip, nil, served)
-	}
+	s.update(desired.Key.Addr, func(r *removal, now time.Time) {
+		if inherited || r.oldPlanInKernel() {
+			r.schedule(portChange{keep: served, served: served}, now)
+		} else {
+			r.portsAdded(nil, served, now)
+		}
+	})
 }
 
 // Withdrawn reports that a VIP leaves the kernel after linger.
 func (s *StaleClients) Withdrawn(key netstate.Key, linger time.Duration) {
+	allPorts := ownedRanges{{last: math.MaxUint16}: true}
+	s.update(key.Addr, func(r *removal, now time.Time) {
+		r.schedule(portChange{deleted: allPorts, linger: linger}, now)
+	})
+}
+
+// update changes the removal of a VIP under the lock, and stores it if it has passes.
+func (s *StaleClients) update(vip netip.Addr, change func(r *removal, now time.Time)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	allPorts := ownedRanges{{last: math.MaxUint16}: true}
-	s.request(key.Addr, portChange{deleted: allPorts, linger: linger})
-}
-
-// portsAdded exempts new ports from the last pass of a pending removal, without delaying it.
-// A port that was just deleted first loses the clients that it has so far. The caller holds mu.
-func (s *StaleClients) portsAdded(vip netip.Addr, had, has ownedRanges) {
-	r := s.pending[vip]
-	if r == nil {
+	r := cmp.Or(s.pending[vip], &removal{})
+	now := time.Now()
+	r.advance(now)
+	change(r, now)
+	if len(r.due) == 0 && len(r.scheduled) == 0 {
 		return
 	}
-	r = r.withServed(has)
-	if has.without(had).overlap(r.lastPass().deleted) {
-		r = r.withPass(had, time.Now())
-	}
-	s.pending[vip] = r
-}
-
-// request replaces the pending removal of a VIP by one that also covers the change. The caller holds mu.
-func (s *StaleClients) request(vip netip.Addr, change portChange) {
 	if s.pending == nil {
 		s.pending = map[netip.Addr]*removal{}
 	}
-	s.pending[vip] = newRemoval(change, s.pending[vip], time.Now())
+	s.pending[vip] = r
 }
 
 // startRemoval does not wait, because reading full sets would delay passive detection. It does nothing while
@@ -93,9 +84,11 @@ func (s *StaleClients) request(vip netip.Addr, change portChange) {
 func (s *StaleClients) startRemoval(kernel Kernel, log *slog.Logger) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	batch := maps.Clone(s.pending)
-	maps.DeleteFunc(batch, func(_ netip.Addr, r *removal) bool { return time.Now().Before(r.cutoff) })
-	if s.running || len(batch) == 0 {
+	if s.running {
+		return
+	}
+	batch := s.takeDue(time.Now())
+	if len(batch) == 0 {
 		return
 	}
 	s.running = true
@@ -106,26 +99,35 @@ func (s *StaleClients) startRemoval(kernel Kernel, log *slog.Logger) {
 	}()
 }
 
-func (s *StaleClients) remove(kernel Kernel, batch map[netip.Addr]*removal) error {
-	err := kernel.ForgetClients(func(port netip.AddrPort, connectedAt time.Time) bool {
-		r := batch[port.Addr()]
-		return r != nil && connectedAt.Before(r.cutoff) && !r.keep.contain(port.Port())
-	})
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.running = false
-	if err != nil {
-		return err
-	}
-	for vip, r := range batch {
-		if s.pending[vip] != r {
-			continue
+// takeDue removes the due passes of all VIPs, and returns them. The caller holds mu.
+func (s *StaleClients) takeDue(now time.Time) map[netip.Addr][]pass {
+	batch := map[netip.Addr][]pass{}
+	for vip, r := range s.pending {
+		r.advance(now)
+		if len(r.due) > 0 {
+			batch[vip] = r.due
+			r.due = nil
 		}
-		if r.next != nil {
-			s.pending[vip] = r.next
-		} else {
+		if len(r.scheduled) == 0 {
 			delete(s.pending, vip)
 		}
 	}
-	return nil
+	return batch
+}
+
+func (s *StaleClients) remove(kernel Kernel, batch map[netip.Addr][]pass) error {
+	err := kernel.ForgetClients(func(port netip.AddrPort, connectedAt time.Time) bool {
+		return slices.ContainsFunc(batch[port.Addr()], func(p pass) bool {
+			return connectedAt.Before(p.cutoff) && !p.keep.contain(port.Port())
+		})
+	})
+	if err != nil {
+		for vip, failed := range batch {
+			s.update(vip, func(r *removal, _ time.Time) { r.due = slices.Concat(failed, r.due) })
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.running = false
+	return err
 }

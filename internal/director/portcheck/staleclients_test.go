@@ -81,6 +81,8 @@ func TestClientsEndWithTheirPort(t *testing.T) {
 	}
 	ranged := listener{port: 500, endPort: 510}
 	extended := repeat(1, replan(http, https, ranged), connects(510))
+	second := func(*site) { time.Sleep(time.Second) }
+	manyEdits := repeat(2*maxDuePasses, replan(http, https, ranged), idle(12), replan(http, https))
 	for name, c := range map[string]struct {
 		steps []step
 		want  []uint16
@@ -107,6 +109,8 @@ func TestClientsEndWithTheirPort(t *testing.T) {
 		"a fast handover":       {[]step{replan(https), idle(5), replan(next, https), connects(80)}, []uint16{80, 443}},
 		"a slow end of linger":  {[]step{withdrawn, idle(63), connects(80)}, nil},
 		"the same, then reused": {[]step{withdrawn, idle(63), connects(80), idle(2), recreated}, nil},
+		"edits between polls":   {[]step{replan(next, https), second, connects(80), second, replan(next)}, []uint16{80}},
+		"many failed passes":    {[]step{kernelReturns(syscall.ENOENT), replan(https), manyEdits, kernelReturns(nil)}, []uint16{443}},
 		"a restart in linger":   {[]step{withdrawn, idle(5), func(s *site) { s.checker = newSite().checker }}, nil},
 		"retry":                 {[]step{kernelReturns(syscall.ENOENT), withdrawn, idle(90), kernelReturns(nil)}, nil},
 	} {
@@ -177,8 +181,8 @@ func TestPollDoesNotWaitForARemoval(t *testing.T) {
 		}
 		close(s.blocked)
 		idle(30)(s)
-		if s.dumps != 4 {
-			t.Errorf("%d removals ran, want 4: the second withdrawal needs three", s.dumps)
+		if s.dumps != 2 {
+			t.Errorf("%d removals ran, want 2: passes that are due share one", s.dumps)
 		}
 	})
 }
