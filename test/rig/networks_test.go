@@ -252,8 +252,9 @@ func (m multihomed) restoresInterfaces(t *testing.T) {
 	rigtest.Long(t)
 	last, other := m.roles(t)
 	rigtest.Must(t, m.API.SetNodeReady(t.Context(), other.Name, corev1.ConditionUnknown))
+	const loneVIPs = "for v in 4 6; do nft list set netdev lvs-operator-failstatic-vlan20 lone$v; done"
 	for _, vip := range vipsByLink["vlan20"] {
-		awaitOutput(t, 20*time.Second, last.Name, "ip address show dev vlan20", vip, true)
+		awaitOutput(t, 20*time.Second, last.Name, loneVIPs, vip, true)
 	}
 	last.Director.Kill(t)
 	ipOn(t, network.Client, "neighbor flush all")
@@ -263,6 +264,7 @@ func (m multihomed) restoresInterfaces(t *testing.T) {
 	awaitOutput(t, time.Minute, last.Name, "cd /proc/sys/net/ipv4/conf/vlan20; echo $(cat arp_ignore arp_announce accept_local)", "0 0 0", true)
 	awaitOutput(t, 0, last.Name, "ip -br address show dev vlan20", "20::200", false)
 	awaitOutput(t, 0, last.Name, "ip -br address show dev vlan20", "20.200", false)
+	awaitOutput(t, time.Minute, last.Name, armedVIPs, "vlan20", false)
 }
 
 // keepsPodTrafficOnItsVLAN sends from behind the router. The node drops requests on the wrong VLAN,
