@@ -46,7 +46,9 @@ func (s *StaleClients) PlanChanged(before, after plan.Desired) {
 func (s *StaleClients) Added(desired plan.Desired, inherited bool) {
 	served := tcpRanges(desired)
 	s.update(desired.Key.Addr, func(r *removal, now time.Time) {
-		if inherited || r.oldPlanInKernel() {
+		// A withdrawal has already scheduled the removal of the earlier process's clients.
+		hasInheritedClients := inherited && len(r.scheduled) == 0
+		if hasInheritedClients || r.oldPlanInKernel() {
 			r.schedule(portChange{keep: served, served: served}, now)
 		} else {
 			r.portsAdded(nil, served, now)

@@ -105,6 +105,7 @@ func TestClientsEndWithTheirPort(t *testing.T) {
 		"a port that returns":   {[]step{replan(https), idle(5), replan(http, https), idle(1), connects(80)}, []uint16{80, 443}},
 		"a new port's client":   {[]step{replan(https), idle(5), replan(https, ranged), connects(510)}, []uint16{443, 510}},
 		"a VIP that is reused":  {[]step{withdrawn, idle(30), connects(443), idle(35), recreated, connects(80)}, []uint16{80}},
+		"the same, inherited":   {[]step{withdrawn, idle(65), restarted(http), connects(80)}, []uint16{80}},
 		"a slow handover":       {[]step{replan(https), idle(2), connects(80), idle(3), replan(next, https)}, []uint16{443}},
 		"a fast handover":       {[]step{replan(https), idle(5), replan(next, https), connects(80)}, []uint16{80, 443}},
 		"a slow end of linger":  {[]step{withdrawn, idle(63), connects(80)}, nil},
