@@ -49,6 +49,8 @@ type Config struct {
 	MemoryMiB int
 	// CountInstructions makes durations in the guest count instructions. See rig.Config.
 	CountInstructions bool
+	// DefaultWarmUp keeps the default preemption delay. Without it, the standby may lack open connections.
+	DefaultWarmUp bool
 	// Directors are the nodes of the pool.
 	Directors []network.Host
 	// VIPs and RealServers are the addresses that the pool allows.
@@ -122,7 +124,9 @@ func (c Config) rigConfig(ctx context.Context, tools *toolchain.Toolchain) (rig.
 func (c Config) pool() *v1alpha1.DirectorPool {
 	pool := objects.Pool()
 	pool.Spec.Interface = &v1alpha1.Interface{Name: "eth0"}
-	pool.Spec.Election.Preemption.Delay = &metav1.Duration{Duration: preemptionDelay}
+	if !c.DefaultWarmUp {
+		pool.Spec.Election.Preemption.Delay = &metav1.Duration{Duration: preemptionDelay}
+	}
 	pool.Spec.Allow = []v1alpha1.AllowRule{{Addresses: c.VIPs, RealServers: c.RealServers}}
 	return pool
 }

@@ -62,6 +62,7 @@ func runRounds(ctx context.Context, o options, rounds []round, results *results,
 	config := harness.Config{
 		Source: o.source, Tools: []string{"./hack/bench/takeover/runner", "./hack/lab/responder"}, Debian: []programs.Debian{programs.Keepalived}, MemoryMiB: 1536,
 		Directors: plan.Directors(), VIPs: []v1alpha1.AddressRange{plan.VIP}, RealServers: []v1alpha1.AddressRange{"192.168.11.0/24"},
+		DefaultWarmUp: true,
 	}
 	return harness.WithRig(ctx, config, out, func(rig *harness.Rig) error {
 		if o.docs != "" && !results.comparableWith(rig.Origin()) {
