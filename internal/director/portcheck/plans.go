@@ -107,7 +107,7 @@ func (ranges ownedRanges) without(other ownedRanges) ownedRanges {
 	return rest
 }
 
-// overlap reports whether a port is in both, whoever owns it.
+// overlap reports whether a port is in both, regardless of its owner.
 func (ranges ownedRanges) overlap(other ownedRanges) bool {
 	for r := range ranges {
 		for o := range other {
