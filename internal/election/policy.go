@@ -63,10 +63,12 @@ func (p handoverPolicy) reason(candidates []Peer) Reason {
 		return ""
 	}
 	self, best := p.ranking.self, candidates[0]
+	// In a new pool, a standby can receive the holder's connections before the holder's own timer has ended.
+	noColder := self.Cold || !best.Cold
 	switch {
 	case self.Impaired && !best.Impaired && !p.now.Before(p.moves.impairedHandoverAt(p.self)):
 		return Impaired
-	case self.Cordoned && !best.Cordoned && self.Impaired == best.Impaired && self.Cold == best.Cold:
+	case self.Cordoned && !best.Cordoned && self.Impaired == best.Impaired && noColder:
 		return Cordoned
 	case self.Excluded && best.penalty() == self.penalty()-penaltyExcluded:
 		return Excluded

@@ -75,3 +75,17 @@ func TestExcludingEveryNodeChangesNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestCordonedHolderHandsOverUnlessThatLosesConnections(t *testing.T) {
+	for cold, want := range map[[2]bool]Reason{{false, false}: Cordoned, {true, true}: Cordoned, {true, false}: Cordoned, {false, true}: ""} {
+		d := Decide(View{
+			Now: at(500), LeaseDuration: duration, Preemption: Preemption{Never: true},
+			Self:  Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true, Cordoned: true, Cold: cold[0]}},
+			Peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Cold: cold[1]}}},
+			Lease: Lease{Known: true, Exists: true, Holder: "a", Instance: "a1", Epoch: 7}, Own: Own{Announcing: true, Renewal: Renewal{SentAt: at(0)}},
+		})
+		if d.HandoverReason != want {
+			t.Errorf("with the holder and its peer cold: %v: the reason is %q, want %q", cold, d.HandoverReason, want)
+		}
+	}
+}
