@@ -31,7 +31,7 @@ func (t *Table) Digests(ctx context.Context) (map[netstate.Key]uint64, error) {
 		if err != nil {
 			return err
 		}
-		return errors.Join(digestTable(sums, t.seed, table, t.marks.service), table.Close())
+		return errors.Join(digestTable(sums, t.seed, table, t.marks.MarkedService), table.Close())
 	})
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("reading the IPVS table: %w", err)
@@ -44,7 +44,7 @@ func (t *Table) Digests(ctx context.Context) (map[netstate.Key]uint64, error) {
 func (t *Table) DigestOf(key netstate.Key, state netstate.State) (uint64, bool) {
 	sums := map[netstate.Key]uint64{}
 	table, ok := tableOf(state)
-	if !ok || digestTable(sums, t.seed, bytes.NewReader(table), t.marks.service) != nil {
+	if !ok || digestTable(sums, t.seed, bytes.NewReader(table), t.marks.MarkedService) != nil {
 		return 0, false
 	}
 	return sums[key], true

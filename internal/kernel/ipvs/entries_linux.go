@@ -234,7 +234,7 @@ func (t *Table) Services(ctx context.Context, include func(netstate.Key) bool) (
 		}
 		for _, s := range services {
 			k, v := fromService(s)
-			if marked, owned := t.marks.service(s.FWMark); owned {
+			if marked, owned := t.marks.MarkedService(s.FWMark); owned {
 				k = marked
 			} else if isOurs(s.FWMark) {
 				strays[s.FWMark] = v

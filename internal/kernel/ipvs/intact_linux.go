@@ -44,7 +44,7 @@ func (t *Table) Intact(ctx context.Context, k netstate.ServiceKey) (bool, error)
 
 // hasIPv4Service returns true only if an IPv4 service is known to exist.
 func (t *Table) hasIPv4Service(ctx context.Context, k netstate.ServiceKey) bool {
-	mark := t.marks.assigned(k)
+	mark := t.marks.MarkOf(k)
 	if !k.Key.Addr.Is4() || k.Marked && mark == 0 {
 		return false
 	}

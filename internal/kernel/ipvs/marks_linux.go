@@ -41,8 +41,8 @@ func (m *Marks) get(k netstate.ServiceKey) uint32 {
 	return mark
 }
 
-// assigned returns the mark of a service, or 0 if it has none.
-func (m *Marks) assigned(k netstate.ServiceKey) uint32 {
+// MarkOf returns the mark of a service, or 0 if it has none.
+func (m *Marks) MarkOf(k netstate.ServiceKey) uint32 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.byService[k]
@@ -91,7 +91,8 @@ func (m *Marks) recognize(
 	return predecessors
 }
 
-func (m *Marks) service(mark uint32) (netstate.ServiceKey, bool) {
+// MarkedService returns the service that has a mark.
+func (m *Marks) MarkedService(mark uint32) (netstate.ServiceKey, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	k, owned := m.owner[mark]

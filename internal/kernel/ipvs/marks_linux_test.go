@@ -39,7 +39,7 @@ func TestMarksAreUnique(t *testing.T) {
 		if got := m.get(k); got != mark {
 			t.Fatalf("%s has mark %#x, and then %#x", k, mark, got)
 		}
-		if got, owned := m.service(mark); !owned || got != k {
+		if got, owned := m.MarkedService(mark); !owned || got != k {
 			t.Fatalf("mark %#x belongs to %s, want %s", mark, got, k)
 		}
 	}
@@ -55,7 +55,7 @@ func TestNoServiceHasTheMarkOfHiddenPackets(t *testing.T) {
 	}
 	var m Marks
 	m.learn(k, guard.HiddenMark)
-	if _, owned := m.service(guard.HiddenMark); owned {
+	if _, owned := m.MarkedService(guard.HiddenMark); owned {
 		t.Errorf("%s was assigned the mark %#x", k, uint32(guard.HiddenMark))
 	}
 	if got := m.get(k); got == guard.HiddenMark || !isOurs(got) {
@@ -97,7 +97,7 @@ func TestMarksFollowAModel(t *testing.T) {
 				delete(model, k)
 			}
 			for k, mark := range model {
-				if got, owned := m.service(mark); !owned || got != k {
+				if got, owned := m.MarkedService(mark); !owned || got != k {
 					t.Fatalf("mark %#x belongs to %s (%t), want %s", mark, got, owned, k)
 				}
 			}

@@ -58,7 +58,7 @@ func (t *Table) Statistics(ctx context.Context, keys []netstate.ServiceKey) (map
 			return all, err
 		}
 		query := command{service: toService(key, netstate.Service{})}
-		query.service.FWMark = t.marks.assigned(key)
+		query.service.FWMark = t.marks.MarkOf(key)
 		if key.Marked && query.service.FWMark == 0 {
 			continue
 		}

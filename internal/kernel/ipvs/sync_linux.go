@@ -104,6 +104,25 @@ func (s *Syncer) SyncStopped(ctx context.Context) bool {
 	return err == nil && len(have) < 2
 }
 
+// Transferred returns the last value of SetTransferred since the backup daemon started, or 0.
+func (s *Syncer) Transferred() uint32 {
+	file, _ := s.record.Read() // Without a record, the transfer is repeated.
+	return file.Daemons[uint32(syncBackup)].Transferred
+}
+
+// SetTransferred records the groups of VIPs whose connections the kernel has, for the next process.
+func (s *Syncer) SetTransferred(groups uint32) error {
+	return s.record.Update(func(file *undo.File) bool {
+		backup, runs := file.Daemons[uint32(syncBackup)]
+		if !runs || backup.Transferred == groups {
+			return false
+		}
+		backup.Transferred = groups
+		file.Daemons[uint32(syncBackup)] = backup
+		return true
+	})
+}
+
 // Suspend stops the daemons that were started here, and blocks SyncConnections until resume is
 // called. The caller must call resume even after an error.
 func (s *Syncer) Suspend(ctx context.Context) (resume func(), err error) {

@@ -80,6 +80,8 @@ type Daemon struct {
 	Source netip.Addr `json:"source,omitzero"`
 	// Started is a CLOCK_BOOTTIME reading.
 	Started time.Duration `json:"started"`
+	// Transferred has a bit for each group of VIPs whose whole table the backup daemon has received.
+	Transferred uint32 `json:"transferred,omitempty"`
 }
 
 // New returns the record of the given name in dir. The file is created by the first change.

@@ -1,0 +1,218 @@
+package bulksync
+
+import (
+	"cmp"
+	"net/netip"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/syncwire"
+	"github.com/lvs-operator/lvs-operator/internal/election"
+)
+
+const (
+	// neededPasses make up for the entries that one reading of the table misses before Linux 6.14: about 4% in 10 s.
+	neededPasses = 3
+	// An attempt fails after maxPasses, or after silenceTimeout without a message. The next one starts after retryInterval.
+	maxPasses      = 10
+	silenceTimeout = 30 * time.Second
+	retryInterval  = 5 * time.Minute
+	// requestInterval is the shortest time between two requests.
+	requestInterval = 400 * time.Millisecond
+)
+
+// Failure is why a transfer is incomplete. Later values are worse.
+type Failure int
+
+// The values of Failure.
+const (
+	// NoFailure means that the transfer has yet to start or to finish.
+	NoFailure Failure = iota
+	// Unsupported means that the active director has an earlier version.
+	Unsupported
+	// Silent means that nothing has arrived, and Lossy that too few passes have arrived whole.
+	Silent
+	Lossy
+	// TooLarge means that the active director cannot read its table in time.
+	TooLarge
+)
+
+// Holder is the director that is active for a group.
+type Holder struct {
+	// Node is empty while no director is known to hold the Lease.
+	Node  string
+	Epoch int64
+	// Unneeded means that there is nothing to receive: it is this director, or it is in another rack.
+	Unneeded bool
+	// Unsupported means that its version has no Sender.
+	Unsupported bool
+}
+
+// Status is the progress of a Receiver.
+type Status struct {
+	// Received has a bit for each group whose connections have arrived.
+	Received uint32
+	// Complete means that no other group needs a transfer.
+	Complete bool
+	// Failure is the worst among the other groups, and Node is that group's holder.
+	Failure Failure
+	Node    string
+}
+
+// Receiver requests the tables of the active directors, and decides when they have arrived. The kernel applies the
+// records itself. A Receiver does no I/O, and is not safe for concurrent use.
+type Receiver struct {
+	groups      []group
+	passes      map[netip.Addr]progress
+	requestedAt time.Time
+	// drops is the last known value of syncwire.Channel.Drops.
+	drops uint64
+}
+
+// group is the transfer of one group's connections.
+type group struct {
+	holder Holder
+	// whole counts the passes that have arrived without a loss.
+	whole int
+	// heardAt is the time of the attempt's first request or last message, or zero. ended counts its passes.
+	heardAt time.Time
+	ended   int
+	failure Failure
+	retryAt time.Time
+}
+
+func (g *group) received() bool { return g.whole >= neededPasses }
+
+// requesting reports whether an attempt is under way.
+func (g *group) requesting() bool { return !g.received() && !g.heardAt.IsZero() }
+
+func (g *group) fail(failure Failure, now time.Time) {
+	g.failure, g.retryAt = failure, now.Add(retryInterval)
+	g.heardAt, g.ended = time.Time{}, 0
+}
+
+// progress is the pass that is arriving from one director.
+type progress struct {
+	pass, next uint32
+	lossless   bool
+	// drops is Receiver.drops from before the pass.
+	drops uint64
+}
+
+// NewReceiver returns a Receiver for a number of groups. received is an earlier Status.Received.
+func NewReceiver(groups int, received uint32) *Receiver {
+	r := &Receiver{groups: make([]group, min(groups, election.MaxGroups)), passes: map[netip.Addr]progress{}}
+	for number := range r.groups {
+		if has(received, number) {
+			r.groups[number].whole = neededPasses
+		}
+	}
+	return r
+}
+
+// Restart requests groups again, because this director has missed some of their connections.
+func (r *Receiver) Restart(groups uint32) {
+	for number := range r.groups {
+		if g := &r.groups[number]; has(groups, number) && g.failure == NoFailure {
+			*g = group{holder: g.holder}
+		}
+	}
+	clear(r.passes)
+}
+
+// Update takes the current holders, and returns the groups to request now. A director requests nothing until it is
+// ready, because the kernel needs its destinations to bind the entries.
+func (r *Receiver) Update(holders []Holder, ready bool, now time.Time) (request uint32) {
+	for number := range r.groups {
+		g, holder := &r.groups[number], holders[number]
+		if holder != g.holder {
+			*g = group{holder: holder, whole: g.whole}
+		}
+		possible := ready && !holder.Unneeded && !holder.Unsupported
+		switch {
+		case g.received() || g.failure == TooLarge || now.Before(g.retryAt):
+		case !possible:
+			g.heardAt = time.Time{}
+		case g.requesting() && now.Sub(g.heardAt) > silenceTimeout:
+			g.fail(Silent, now)
+		default:
+			g.heardAt = cmp.Or(g.heardAt, now)
+			request |= 1 << number
+		}
+	}
+	if request == 0 || now.Sub(r.requestedAt) < requestInterval {
+		return 0
+	}
+	r.requestedAt = now
+	return request
+}
+
+// SetDrops takes the value of syncwire.Channel.Drops before a request is sent.
+func (r *Receiver) SetDrops(drops uint64) { r.drops = drops }
+
+// Handle takes the note of another director, and reports whether it is part of a transfer that this one waits for.
+// With syncwire.Last, drops is the current value of syncwire.Channel.Drops.
+func (r *Receiver) Handle(from netip.Addr, note syncwire.Note, drops uint64, now time.Time) (awaited bool) {
+	if note.Kind != syncwire.Part && note.Kind != syncwire.Last && note.Kind != syncwire.Truncated {
+		return false
+	}
+	var groups []*group
+	for number := range r.groups {
+		if g := &r.groups[number]; has(note.Groups, number) && g.requesting() {
+			g.heardAt = now
+			groups = append(groups, g)
+		}
+	}
+	if len(groups) == 0 {
+		return false
+	}
+	p := r.passes[from]
+	if note.Number == 0 {
+		p = progress{pass: note.Pass, lossless: true, drops: r.drops}
+	}
+	p.lossless = p.lossless && p.pass == note.Pass && p.next == note.Number
+	p.next = note.Number + 1
+	r.passes[from] = p
+	if note.Kind == syncwire.Part {
+		return true
+	}
+	// The daemon has a smaller buffer than this process, so it can have lost a message that arrived here.
+	for _, g := range groups {
+		g.endPass(note.Kind, p.lossless && drops == p.drops, now)
+	}
+	return true
+}
+
+func (g *group) endPass(kind syncwire.Kind, lossless bool, now time.Time) {
+	if kind == syncwire.Truncated {
+		g.fail(TooLarge, now)
+		return
+	}
+	if lossless {
+		g.whole++
+	}
+	switch g.ended++; {
+	case g.received():
+		g.failure = NoFailure
+	case g.ended >= maxPasses:
+		g.fail(Lossy, now)
+	}
+}
+
+// Status returns the current progress.
+func (r *Receiver) Status() Status {
+	status := Status{Complete: true}
+	for number, g := range r.groups {
+		failure := g.failure
+		if g.holder.Unsupported {
+			failure = Unsupported
+		}
+		switch {
+		case g.received():
+			status.Received |= 1 << number
+		case g.holder.Unneeded:
+		case status.Complete || failure > status.Failure:
+			status.Complete, status.Failure, status.Node = false, failure, g.holder.Node
+		}
+	}
+	return status
+}

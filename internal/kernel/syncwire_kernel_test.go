@@ -1,0 +1,133 @@
+//go:build kernel
+
+package kernel_test
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/syncwire"
+	"github.com/lvs-operator/lvs-operator/internal/director/syncwire/syncwiretest"
+	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+// openChannel starts the sync daemons of a director, and returns its channel with the messages that arrive there.
+func openChannel(t *testing.T, ns *netlab.NS, k *kernel.Client, peer string) (syncwire.Channel, <-chan syncwire.Message) {
+	t.Helper()
+	config := syncConfig(peer)
+	running := startSync(t, k, config)
+	var channel syncwire.Channel
+	if err := ns.Do(func() (err error) { channel, err = syncwire.Open(config.SyncDaemon, running); return err }); err != nil {
+		t.Fatal(err)
+	}
+	messages, done := make(chan syncwire.Message, 100), make(chan error)
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() { done <- channel.Listen(ctx, func(_ netip.Addr, m syncwire.Message) { messages <- m }) }()
+	t.Cleanup(func() {
+		cancel()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+	return channel, messages
+}
+
+func entriesOf(t *testing.T, ns *netlab.NS, channel syncwire.Channel) (entries []syncwire.Record) {
+	t.Helper()
+	err := ns.Do(func() error {
+		return channel.ReadTable(t.Context(), func(some []syncwire.Record) error {
+			entries = append(entries, some...)
+			return nil
+		})
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return entries
+}
+
+func TestSyncRecordContract(t *testing.T) {
+	for name, addresses := range map[string][3]string{"IPv4": {vip4, "10.0.0.7", "10.0.0.8"}, "IPv6": {vip6, "fd00::7", "fd00::8"}} {
+		t.Run(name, func(t *testing.T) {
+			ns := netlab.NewNetwork(t).Host(director4+"/24", director6+"/64")
+			k := open(t, ns)
+			prepare(t, k, guarded)
+			channel, _ := openChannel(t, ns, k, other4)
+			syncwiretest.Contract(t, syncwiretest.Subject{
+				Program: func(state netstate.State) { reconcile(t, k, state) }, MarkOf: k.IPVS().Marks().MarkOf,
+				Send: channel.SendToKernel, Entries: func() []syncwire.Record { return entriesOf(t, ns, channel) },
+			}, addresses[0], addresses[1], addresses[2])
+		})
+	}
+}
+
+// The entry that replaces a deleted one must neither forward nor swallow the client's packets.
+func TestDeletedConnectionIsResetAtOnce(t *testing.T) {
+	for name, address := range echoAddresses {
+		t.Run(name, func(t *testing.T) {
+			p := newPair(t)
+			channel, _ := openChannel(t, p.director, p.kernel, other4)
+			conn := p.client.Connect("tcp", address)
+			conn.Echo("before")
+			if err := channel.SendToKernel([]syncwire.Record{entriesOf(t, p.director, channel)[0].Deletion()}); err != nil {
+				t.Fatal(err)
+			}
+			for began := time.Now(); len(entriesOf(t, p.director, channel)) > 0; time.Sleep(10 * time.Millisecond) {
+				if time.Since(began) > timeout {
+					t.Fatal("the entry stays")
+				}
+			}
+			var timedOut interface{ Timeout() bool }
+			if answer, err := conn.Try("after"); err == nil || errors.As(err, &timedOut) && timedOut.Timeout() {
+				t.Errorf("got %q and %v, want a reset", answer, err)
+			}
+		})
+	}
+}
+
+func TestMessagesReachOnlyTheirReceivers(t *testing.T) {
+	p := newPair(t)
+	first, _ := openChannel(t, p.director, p.kernel, other4)
+	second, arrived := openChannel(t, p.other, p.otherKernel, director4)
+	local, sent := syncwiretest.Established(1, vip4+":7", "10.0.0.7"), syncwiretest.Established(2, vip4+":7", "10.0.0.7")
+	note := syncwire.Note{Kind: syncwire.Last, Groups: 1, Pass: 2, Number: 3, Targets: []syncwire.Record{local}}
+	if err := errors.Join(first.SendToKernel([]syncwire.Record{local}), first.SendToPeers(syncwire.Message{Records: []syncwire.Record{sent}, Note: note})); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case m := <-arrived:
+		if m.Note.Number != 3 || len(m.Records) != 1 || m.Records[0] != sent {
+			t.Errorf("the first message is %+v", m)
+		}
+	case <-time.After(timeout):
+		t.Fatal("no message has arrived")
+	}
+	established(t, p.other, int(sent.Client.Port()))
+	established(t, p.director, int(local.Client.Port()))
+	got := slices.Concat(syncwiretest.Describe(entriesOf(t, p.director, first)), syncwiretest.Describe(entriesOf(t, p.other, second)))
+	if want := []string{"1 TCP 10.0.0.7", "2 TCP 10.0.0.7"}; !slices.Equal(got, want) {
+		t.Errorf("the two kernels have %q, want %q", got, want)
+	}
+}
+
+func TestTransferIsRecordedWhileTheDaemonsRun(t *testing.T) {
+	p := newPair(t)
+	startSync(t, p.kernel, syncConfig(other4))
+	if err := p.kernel.Syncer.SetTransferred(5); err != nil {
+		t.Fatal(err)
+	}
+	startSync(t, p.kernel, syncConfig(other4, "192.0.2.99"))
+	kept := p.kernel.Syncer.Transferred()
+	moved := syncConfig(other4)
+	moved.Port = 9000
+	startSync(t, p.kernel, moved)
+	if restarted := p.kernel.Syncer.Transferred(); kept != 5 || restarted != 0 {
+		t.Errorf("the record is %d with the same daemons and %d with new ones, want 5 and 0", kept, restarted)
+	}
+}
