@@ -26,3 +26,6 @@ const CapabilityRoutePolicy Capability = "RoutePolicy"
 
 // CapabilityControlPlane means that a director has the flag --control-plane, so it does not need the API server's VIP.
 const CapabilityControlPlane Capability = "ControlPlane"
+
+// CapabilityConnectionTransfer means that an active director sends its whole connection table to a director that requests it.
+const CapabilityConnectionTransfer Capability = "ConnectionTransfer"

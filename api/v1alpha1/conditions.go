@@ -67,9 +67,9 @@ const (
 	// False, the director ranks last and hands over to a fully programmed peer, if there is one.
 	ConditionFullyProgrammed = "FullyProgrammed"
 
-	// ConditionConnectionsSynced indicates whether the director has had time to receive the other
+	// ConditionConnectionsSynced indicates whether the director has received the other
 	// directors' connections. While it is False, a takeover by this director may reset open
-	// connections.
+	// connections. Only with the reason Synced does the director also know the idle ones.
 	ConditionConnectionsSynced = "ConnectionsSynced"
 )
 
@@ -360,12 +360,20 @@ const (
 	// the Director object or by gossip.
 	ReasonUnknownToPeer = "UnknownToPeer"
 
-	// ReasonSynced means that the director has received connection sync messages for at least
-	// spec.election.preemption.delay.
+	// ReasonSynced means that the active directors have transferred their connections to this one, or that
+	// there are none to transfer.
 	ReasonSynced = "Synced"
 
-	// ReasonCold means that connection sync has not run long enough for the director to know all
-	// open connections.
+	// ReasonWarmedUp means that the director has received connection sync messages for at least
+	// spec.election.preemption.delay, but may lack idle connections. Their transfer is still running, or the
+	// active director has a version without it.
+	ReasonWarmedUp = "WarmedUp"
+
+	// ReasonTransferIncomplete is like ReasonWarmedUp, but the transfer has failed.
+	ReasonTransferIncomplete = "TransferIncomplete"
+
+	// ReasonCold means that connection sync has started recently, and the director does not know all
+	// open connections yet.
 	ReasonCold = "Cold"
 
 	// ReasonSyncDisabled means that the DirectorPool disables connection sync.

@@ -91,7 +91,7 @@ type DirectorStatus struct {
 	IPv6Address string `json:"ipv6Address,omitempty"`
 
 	// syncAddress is the source address of this director's connection sync messages. Peers accept
-	// these messages only from this address. It is empty while connection sync is not running.
+	// these messages only from this address. It is empty if connection sync is disabled or has failed.
 	// +kubebuilder:validation:MaxLength=45
 	// +optional
 	SyncAddress string `json:"syncAddress,omitempty"`
@@ -138,6 +138,12 @@ type DirectorStatus struct {
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	Version string `json:"version,omitempty"`
+
+	// bootID identifies the boot of the node during which this status was written, like nodeInfo.bootID of a Node.
+	// After a reboot, the status is outdated until this field has changed. Directors of earlier versions omit it.
+	// +kubebuilder:validation:MaxLength=64
+	// +optional
+	BootID string `json:"bootID,omitempty"`
 
 	// kernelVersion is the node's kernel release.
 	// +kubebuilder:validation:MaxLength=64

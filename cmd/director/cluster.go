@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -28,13 +29,14 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
 	"github.com/lvs-operator/lvs-operator/internal/bgp/speaker"
 	"github.com/lvs-operator/lvs-operator/internal/director"
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
 	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/hosts/probe"
 	"github.com/lvs-operator/lvs-operator/internal/director/natcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
-	"github.com/lvs-operator/lvs-operator/internal/director/staleflows"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/director/syncwire"
 	"github.com/lvs-operator/lvs-operator/internal/director/webhook"
 	"github.com/lvs-operator/lvs-operator/internal/election/leaseclient"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
@@ -109,18 +111,28 @@ func newCluster(ctx context.Context, o options, k *kernel.Client, log *slog.Logg
 	return c, nil
 }
 
+// bootID returns the ID that the kubelet reports too, or "" if the kernel does not provide it.
+func bootID(log *slog.Logger) string {
+	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		log.Warn("Failed to read the boot ID; the status will not show a reboot", "error", err)
+	}
+	return strings.TrimSpace(string(id))
+}
+
 func (c *cluster) directorConfig(k *kernel.Client, log *slog.Logger) director.Config {
 	o := c.options
 	return director.Config{
 		Node:      o.node,
 		Instance:  o.podUID,
+		BootID:    bootID(log),
 		Namespace: o.namespace,
 		Kernel:    kernelOf(k),
 		Network: director.Network{
 			Announcer:     announcerFactory(k),
 			FailStatic:    k.FailStatic(),
 			RefusedRoutes: k.Delivery.Refusals,
-			CorrectSync:   staleflows.Run,
+			Sync:          handoff.SyncAccess{Open: syncwire.Open, Marks: k.IPVS().Marks(), Transfers: k.Syncer},
 			Hosts: hosts.Probes{
 				NewPinger:      func() hosts.Pinger { return &ping.Sockets{} },
 				TCP:            probe.TCP,

@@ -175,6 +175,12 @@ spec:
                 maxItems: 32
                 type: array
                 x-kubernetes-list-type: atomic
+              bootID:
+                description: |-
+                  bootID identifies the boot of the node during which this status was written, like nodeInfo.bootID of a Node.
+                  After a reboot, the status is outdated until this field has changed. Directors of earlier versions omit it.
+                maxLength: 64
+                type: string
               capabilities:
                 description: |-
                   capabilities are the behaviors that this director's version supports. Agents enable a
@@ -482,7 +488,7 @@ spec:
               syncAddress:
                 description: |-
                   syncAddress is the source address of this director's connection sync messages. Peers accept
-                  these messages only from this address. It is empty while connection sync is not running.
+                  these messages only from this address. It is empty if connection sync is disabled or has failed.
                 maxLength: 45
                 type: string
               syncPorts:

@@ -215,6 +215,7 @@ func peerOf(director *v1alpha1.Director) peers.Peer {
 		Cold:             cold(director),
 		LacksFailStatic:  lacks(director, v1alpha1.CapabilityFailStatic),
 		LacksRoutePolicy: lacks(director, v1alpha1.CapabilityRoutePolicy),
+		LacksTransfer:    lacks(director, v1alpha1.CapabilityConnectionTransfer),
 	}
 }
 

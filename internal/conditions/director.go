@@ -30,6 +30,7 @@ type DirectorOutcome struct {
 	Interface           string
 	MAC                 string
 	Version             string
+	BootID              string
 	KernelVersion       string
 	Schedulers          []string
 	ConnectionTableSize int64
@@ -140,7 +141,7 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 		KubeProxyMode: kubeProxyMode(in),
 		Capabilities: []v1alpha1.Capability{
 			v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges, v1alpha1.CapabilityFailStatic, v1alpha1.CapabilityRoutePolicy,
-			v1alpha1.CapabilityEgress, v1alpha1.CapabilityReservedPorts,
+			v1alpha1.CapabilityEgress, v1alpha1.CapabilityReservedPorts, v1alpha1.CapabilityConnectionTransfer,
 		},
 		Conditions:           set.conditions,
 		Interface:            in.Interface,
@@ -148,6 +149,7 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 		SecondaryInterfaces:  in.Interfaces.Secondary,
 		BGPPeers:             bgpPeers,
 		Version:              shorten(in.Version, 64),
+		BootID:               shorten(in.BootID, 64),
 		KernelVersion:        shorten(in.KernelVersion, 64),
 		Schedulers:           slices.Compact(slices.Sorted(slices.Values(in.Schedulers))),
 		ConnectionTableSize:  in.ConnectionTableSize,
@@ -172,6 +174,10 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 	}
 	if in.SyncAddress.IsValid() {
 		status.SyncAddress = in.SyncAddress.String()
+	}
+	// The daemons outlive a process. Peers would drop their messages until the next one has found them.
+	if in.Syncing.starting() {
+		status.SyncAddress, status.SyncPorts = in.Director.Status.SyncAddress, in.Director.Status.SyncPorts
 	}
 	return status
 }

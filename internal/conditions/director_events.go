@@ -19,6 +19,11 @@ func DirectorEvent(before *metav1.Condition, now metav1.Condition) Event {
 			return Event{}
 		}
 		bad = false
+	case v1alpha1.ConditionConnectionsSynced:
+		if now.Reason == v1alpha1.ReasonTransferIncomplete {
+			return Event{Type: Warning, Reason: now.Reason, Message: now.Message}
+		}
+		return Event{}
 	case v1alpha1.ConditionReady, v1alpha1.ConditionIPVSAvailable, v1alpha1.ConditionAnnouncementsSeen,
 		v1alpha1.ConditionInterfacesReady, v1alpha1.ConditionGatewaysReady, v1alpha1.ConditionRoutesAdvertised, v1alpha1.ConditionTablesMatch,
 		v1alpha1.ConditionRoutePolicyEnforced:

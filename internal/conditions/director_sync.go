@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -21,8 +20,10 @@ type Syncing struct {
 	Ports int
 	// AddressLost means that the daemons run, but have no IPv4 address to send from.
 	AddressLost bool
-	// ColdUntil is when the director will have received all connections; zero if it has.
-	ColdUntil time.Time
+	// Cold means that the director waits for the connections of the others.
+	Cold bool
+	// Incomplete is why a warm director may lack idle connections.
+	Incomplete Failure
 	// Failure is why it is not running.
 	Failure Failure
 	// Peers are the directors whose connections this one should have.
@@ -39,6 +40,9 @@ type SyncPeer struct {
 	Failed, Forwards bool
 }
 
+// starting reports whether this process has yet to configure the daemons.
+func (in Syncing) starting() bool { return !in.Disabled && !in.Running && !in.Failure.isSet() }
+
 // connectionsSynced reports Cold before any fault of running daemons, because peers rank the director by that reason.
 func (s *conditionSet) connectionsSynced(in Syncing, source netip.Addr) {
 	const kind = v1alpha1.ConditionConnectionsSynced
@@ -49,11 +53,12 @@ func (s *conditionSet) connectionsSynced(in Syncing, source netip.Addr) {
 		s.set(kind, metav1.ConditionFalse, cmp.Or(in.Failure.Reason, v1alpha1.ReasonSyncFailed), in.Failure.Message)
 	case !in.Running:
 		s.set(kind, metav1.ConditionUnknown, v1alpha1.ReasonStarting, "connection sync has not started yet")
-	case !in.ColdUntil.IsZero():
-		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonCold,
-			fmt.Sprintf("connections of other directors are still being synchronized, until %s", in.ColdUntil.UTC().Format(time.RFC3339)))
+	case in.Cold:
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonCold, "connections of other directors are still being synchronized")
 	case fault.isSet():
 		s.set(kind, metav1.ConditionFalse, fault.Reason, fault.Message)
+	case in.Incomplete.isSet():
+		s.set(kind, metav1.ConditionTrue, in.Incomplete.Reason, in.Incomplete.Message)
 	default:
 		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonSynced, "connections of other directors are synchronized")
 	}

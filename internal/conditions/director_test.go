@@ -37,7 +37,7 @@ func TestHealthyDirectorStatus(t *testing.T) {
 	want := v1alpha1.DirectorStatus{
 		Address: "192.168.11.2", SyncAddress: "198.51.100.2", Interface: "eth0", MAC: "52:54:00:00:00:02",
 		KernelVersion: "6.1.0", Schedulers: []string{"rr", "wrr"}, ConnectionTableSize: 4096,
-		Capabilities:   []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges, v1alpha1.CapabilityFailStatic, v1alpha1.CapabilityRoutePolicy, v1alpha1.CapabilityEgress, v1alpha1.CapabilityReservedPorts},
+		Capabilities:   []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges, v1alpha1.CapabilityFailStatic, v1alpha1.CapabilityRoutePolicy, v1alpha1.CapabilityEgress, v1alpha1.CapabilityReservedPorts, v1alpha1.CapabilityConnectionTransfer},
 		Groups:         []v1alpha1.GroupStatus{{Group: 0, Epoch: 7, Since: at(noon)}},
 		Counts:         &v1alpha1.DirectorCounts{VirtualIPs: 1, Services: 1, Destinations: 2},
 		LastTransition: &v1alpha1.DirectorTransition{Reason: "the Lease had expired", Time: at(noon)},
@@ -118,12 +118,12 @@ func TestDirectorConditions(t *testing.T) {
 			want:   map[string]string{"ConnectionsSynced": "False SyncDisabled"},
 		},
 		"connection sync is cold": {
-			change: func(o *DirectorOutcome) { o.Syncing.ColdUntil = noon },
+			change: func(o *DirectorOutcome) { o.Syncing.Cold = true },
 			want:   map[string]string{"ConnectionsSynced": "False Cold"},
 		},
 		"another program runs the sync daemon": {
 			change: func(o *DirectorOutcome) {
-				o.Syncing = Syncing{Failure: Failure{v1alpha1.ReasonSyncDaemonTaken, "keepalived"}, ColdUntil: noon}
+				o.Syncing = Syncing{Failure: Failure{v1alpha1.ReasonSyncDaemonTaken, "keepalived"}, Cold: true}
 			},
 			want: map[string]string{"ConnectionsSynced": "False SyncDaemonTaken"},
 		},

@@ -23,7 +23,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/health"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
@@ -77,16 +76,18 @@ type Network struct {
 	Ping func(ctx context.Context, index int, targets []netip.Addr) map[netip.Addr]bool
 	// Hosts probes the hosts of real servers. Its zero value leaves them to ARP and NDP alone.
 	Hosts hosts.Probes
-	// CorrectSync is staleflows.Run. Nil disables that.
-	CorrectSync func(context.Context, ipvs.SyncDaemon, ipvs.SyncState, func(netstate.Key) netstate.State) error
+	// Sync lets the director correct and transfer connections. Its zero value disables that.
+	Sync handoff.SyncAccess
 }
 
 // Config configures a Director. Its callbacks must not block.
 type Config struct {
 	// Node is the node's name. Instance distinguishes this pod from the next one on the node.
 	Node, Instance string
-	Kernel         NodeKernel
-	Network        Network
+	// BootID changes with each boot of the node.
+	BootID  string
+	Kernel  NodeKernel
+	Network Network
 	// BGP is called only for a pool that uses BGP.
 	BGP routes.StartSpeaker
 	// Leases is a dedicated client for the Leases in the operator's Namespace.

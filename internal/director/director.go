@@ -8,7 +8,7 @@
 //   - advertise, routes: which VIPs to advertise by ARP and NDP, and by BGP
 //   - uplink: the announcement interfaces and the preparation of the node
 //   - arppolicy, peerprobe, hosts, selfcheck, vipcheck: ARP and NDP policy, and probes on a link
-//   - handoff: the relay and connection sync
+//   - handoff: the relay and connection sync, with staleflows, bulksync and syncwire
 //   - inspect: traffic and probes for the metrics and kubectl lvs
 //
 // Start with Director.Run. It runs one session for each pool membership, and newSession shows how
@@ -289,6 +289,7 @@ func (d *Director) vipChanged(key netstate.Key) {
 		s.vips.Sync(key)
 		s.routes.Recheck(key)
 		s.relay.UpdateVIP(key.Addr)
+		s.connSync.UpdateVIP(key)
 		s.env.Reevaluate()
 	}
 	d.cfg.Changed(key)

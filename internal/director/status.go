@@ -29,6 +29,7 @@ func (d *Director) Status() conditions.DirectorOutcome {
 	vips, services, destinations, hasCopies := d.Plans.Worker.Store.Counts()
 	status := conditions.DirectorOutcome{
 		Version:      version.Get(),
+		BootID:       d.cfg.BootID,
 		TotalGroups:  1,
 		Counts:       v1alpha1.DirectorCounts{VirtualIPs: int32(vips), Services: int32(services), Destinations: int32(destinations)},
 		Waiting:      Waiting{WaitingForPool, "no DirectorPool selects the node"}.failure(),
@@ -111,7 +112,7 @@ func (s *session) describeRoles(view *state.View, status *conditions.DirectorOut
 	status.RolePending = errors.Is(view.Host.Err, state.ErrPending)
 	for number, g := range view.Groups {
 		pending := !g.PendingSince.IsZero() && time.Since(g.PendingSince) < pendingTimeout
-		status.RolePending = status.RolePending || pending || g.Leader && s.stale(view, g)
+		status.RolePending = status.RolePending || pending || g.Leader && view.Stale(g, s.env.Clock.Now())
 		if g.Leader {
 			status.Groups = append(status.Groups, v1alpha1.GroupStatus{Group: int32(number), Epoch: g.Decision.Epoch, Since: report.Time(g.Since)})
 		}
@@ -136,12 +137,6 @@ func (w Waiting) failure() conditions.Failure {
 	return conditions.Failure{Reason: reasons[w.For], Message: w.Message}
 }
 
-// stale reports whether a group's last decision is too old to rely on. After a stall, a reader may
-// run before the elector does, and must not see the director as the leader.
-func (s *session) stale(view *state.View, g *state.Group) bool {
-	return s.env.Clock.Now().Sub(g.Decision.At) >= view.Pool.LeaseDuration()
-}
-
 // Roles returns the director's role in each group, or nil without a pool.
 func (d *Director) Roles() []state.Role {
 	s := d.current()
@@ -152,7 +147,7 @@ func (d *Director) Roles() []state.Role {
 	all := make([]state.Role, len(view.Groups))
 	for number, g := range view.Groups {
 		role := g.Role
-		if s.stale(view, g) {
+		if view.Stale(g, s.env.Clock.Now()) {
 			role.Leader = false
 			role.Term = 0
 			role.TermSince = time.Time{}

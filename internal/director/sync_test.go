@@ -186,7 +186,7 @@ func TestEndOfColdIsReported(t *testing.T) {
 func TestDirectorWithoutSyncIsNotCold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := start(t, "lb-1", newNode(11), &fakeLeases{}, t.TempDir())
-		if !p.Status().Syncing.ColdUntil.IsZero() {
+		if p.Status().Syncing.Cold {
 			t.Error("it is cold without a pool")
 		}
 		p.Join(pool())

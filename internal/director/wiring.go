@@ -1,7 +1,6 @@
 package director
 
 import (
-	"context"
 	"log/slog"
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
@@ -16,7 +15,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
@@ -70,7 +68,7 @@ func (s *session) wireForwarding(restored *checkpoint.Checkpoint) {
 		Passwords: sh.bgpPasswords,
 		Sloppy:    s.relay.Sloppy,
 	})
-	s.connSync = s.newConnSync()
+	s.connSync = handoff.NewConnSync(s.env, sh.cfg.Kernel, sh.cfg.Network.Sync, worker.Store, syncNode{s}, &sh.Urgent)
 	s.preparer = uplink.NewPreparer(s.env, uplink.PreparerConfig{
 		Kernel:       sh.cfg.Kernel,
 		Worker:       worker,
@@ -115,19 +113,12 @@ func (s *session) wireLiveness(restored []checkpoint.Group) {
 	})
 }
 
-func (s *session) newConnSync() *handoff.ConnSync {
-	connSync := handoff.NewConnSync(s.env, s.director.cfg.Kernel)
-	observed := func(key netstate.Key) netstate.State {
-		outcome, _ := s.director.Plans.Worker.Store.Outcome(key)
-		return outcome.State
-	}
-	if correct := s.director.cfg.Network.CorrectSync; correct != nil {
-		connSync.Correct = func(ctx context.Context, daemon ipvs.SyncDaemon, running ipvs.SyncState) error {
-			return correct(ctx, daemon, running, observed)
-		}
-	}
-	return connSync
-}
+// syncNode implements handoff.Node.
+type syncNode struct{ s *session }
+
+func (n syncNode) Programmed() bool { return n.s.candidacy.result().programmed }
+
+func (n syncNode) SharesIPVS() bool { return n.s.director.needsMarks(n.s.env.View().Host.Facts) }
 
 // wireChecks creates the parts that examine this director and its real servers.
 func (s *session) wireChecks() {

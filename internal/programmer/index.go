@@ -23,6 +23,7 @@ const (
 	hasAddress
 	hasAnswers
 	hasMarked
+	isSpreading // any director can forward any of its packets
 	hasReports
 	hasEjectable
 	hasLinks
@@ -81,6 +82,7 @@ func (e *entry) summarize() summary {
 	s.has[isNew] = !e.ready
 	s.has[isPending] = !e.ready && e.outcome.Err == nil && !e.outcome.Programmed
 	s.has[isFailing], s.has[hasFailureStreak] = e.outcome.Err != nil, e.failures.count > 0
+	s.has[isSpreading] = e.desired.Spreads()
 	s.has[hasReports] = len(e.reports) > 0
 	s.has[hasEjectable] = e.ready && e.desired.Ejects()
 	for service := range e.desired.State.Services {

@@ -60,6 +60,9 @@ func (s *Store) Pending() int {
 // HasMarked reports whether any planned service uses a firewall mark.
 func (s *Store) HasMarked() bool { return s.exists(hasMarked) }
 
+// Spreading returns the planned keys for which plan.Desired.Spreads is true.
+func (s *Store) Spreading() []netstate.Key { return s.list(isSpreading) }
+
 // Ejects reports whether any programmed service uses passive failure detection.
 func (s *Store) Ejects() bool { return s.exists(hasEjectable) }
 

@@ -973,8 +973,8 @@ spec:
                           delay is how long a director must be ready before it preempts another (keepalived:
                           preempt_delay). It keeps an unstable node from repeatedly taking the VIPs. Defaults to 30s
                           with connection sync and 5s without. With connection sync, a newly started node also ranks
-                          last for this long while it learns open connections. Connections are resent every 10s, so a
-                          delay below 15s may reset some of them. The valid range is 0s to 1h.
+                          last until it has received the open connections, or for this long if the active director cannot
+                          transfer them. It then learns only those that carry traffic, which takes up to 15s. The valid range is 0s to 1h.
                         maxLength: 32
                         pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                         type: string

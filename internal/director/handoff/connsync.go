@@ -5,13 +5,16 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"math/bits"
 	"net/netip"
 	"reflect"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/bulksync"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/director/syncwire"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -42,17 +45,32 @@ type SyncStatus struct {
 	// Clients would lose those if this director took over.
 	Cold      bool
 	ColdUntil time.Time
+	// Transfer is the progress of the transfer of the active directors' tables.
+	Transfer bulksync.Status
 	// Err is why the last attempt to start the daemons failed.
 	Err error
 }
 
-// ConnSync keeps the kernel's sync daemons configured as the pool specifies.
-type ConnSync struct {
-	// Correct is staleflows.Run, or nil. Set it before Run.
-	Correct func(ctx context.Context, daemon ipvs.SyncDaemon, running ipvs.SyncState) error
+// SyncAccess is how a director takes part in the daemons' protocol. With the zero value, it leaves all to the kernel.
+type SyncAccess struct {
+	// Open is syncwire.Open.
+	Open      func(ipvs.SyncDaemon, ipvs.SyncState) (syncwire.Channel, error)
+	Marks     Marks
+	Transfers TransferRecord
+}
 
+// TransferRecord keeps bulksync.Status.Received for as long as the daemons run. See ipvs.Syncer.
+type TransferRecord interface {
+	Transferred() uint32
+	SetTransferred(groups uint32) error
+}
+
+// ConnSync keeps the kernel's sync daemons configured as the pool specifies, and runs the exchange beside them.
+type ConnSync struct {
 	env            *state.Env
 	kernel         SyncKernel
+	access         SyncAccess
+	host           syncHost
 	recheck, audit wakeup.Signal
 
 	// The following fields belong to Run. The last request was applied while the primary link was
@@ -60,20 +78,42 @@ type ConnSync struct {
 	applied      *ipvs.Sync
 	binding      string
 	reportedCold bool
-	// stopCorrecting is nil unless Correct runs.
-	stopCorrecting func()
+	reported     bulksync.Status
+	// stopExchange is nil unless the exchange runs.
+	stopExchange func()
 
 	mu    sync.Mutex
 	state ipvs.SyncState
 	err   error
+	// exchange is the last one that was started, or nil.
+	exchange *exchange
+	// heardAt is warmUp.heardAt.
+	heardAt time.Time
 }
 
-// NewConnSync returns a ConnSync.
-func NewConnSync(env *state.Env, k SyncKernel) *ConnSync {
-	return &ConnSync{env: env, kernel: k, recheck: wakeup.NewSignal(), audit: wakeup.NewSignal()}
+// NewConnSync returns a ConnSync. Tables are not read while urgent is held.
+func NewConnSync(env *state.Env, k SyncKernel, access SyncAccess, store Store, node Node, urgent *wakeup.Gate) *ConnSync {
+	return &ConnSync{
+		env: env, kernel: k, access: access, host: syncHost{Marks: access.Marks, Node: node, env: env, store: store, urgent: urgent},
+		recheck: wakeup.NewSignal(), audit: wakeup.NewSignal(),
+	}
 }
 
-// Recheck reports that the settings, the link or the peers may have changed. It never blocks.
+// UpdateVIP reports that the kernel's state of a VIP may have changed. It never blocks.
+func (c *ConnSync) UpdateVIP(key netstate.Key) {
+	if e := c.currentExchange(); e != nil && key.Addr.IsValid() {
+		e.updateVIP(key)
+	}
+}
+
+func (c *ConnSync) currentExchange() *exchange {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.exchange
+}
+
+// Recheck reports that the settings, the link or the peers may have changed. It never blocks, and must be
+// called about twice a second.
 func (c *ConnSync) Recheck() { c.recheck.Notify() }
 
 // Audit reports that another program has stopped a daemon. It never blocks.
@@ -88,7 +128,7 @@ func (c *ConnSync) Run(ctx context.Context) {
 	)
 	stopWatch := func() {}
 	defer func() { stopWatch() }()
-	defer c.restartCorrections(ctx, ipvs.SyncDaemon{}, ipvs.SyncState{})
+	defer c.restartExchange(ctx, ipvs.SyncDaemon{}, ipvs.SyncState{})
 	for {
 		desired, ready := c.desired()
 		if ready && (!time.Now().Before(nextAudit) || !reflect.DeepEqual(c.applied, &desired) || c.binding != c.currentBinding()) {
@@ -102,7 +142,8 @@ func (c *ConnSync) Run(ctx context.Context) {
 				changes, stopWatch = c.watch(ctx, watched)
 			}
 		}
-		delay := c.reportCold()
+		c.advanceTransfer()
+		delay := c.reportProgress()
 		if ready {
 			delay = min(delay, time.Until(nextAudit))
 		}
@@ -178,8 +219,12 @@ func (c *ConnSync) apply(ctx context.Context, desired ipvs.Sync) error {
 		return err
 	}
 	c.applied, c.binding = &desired, binding
-	c.mu.Lock()
+	// Only this goroutine writes these. The new state must not be published with the progress of former daemons.
 	before, errChanged := c.state, fmt.Sprint(c.err) != fmt.Sprint(err)
+	if current != before || c.stopExchange == nil {
+		c.restartExchange(ctx, desired.SyncDaemon, current)
+	}
+	c.mu.Lock()
 	c.state, c.err = current, err
 	c.mu.Unlock()
 	if errChanged && err != nil {
@@ -189,9 +234,6 @@ func (c *ConnSync) apply(ctx context.Context, desired ipvs.Sync) error {
 		c.env.Log.Info("Connection sync is running", "interface", desired.Interface, "syncID", desired.ID,
 			"from", current.Source, "to", current.Group, "ports", current.Ports)
 	}
-	if current != before || c.stopCorrecting == nil {
-		c.restartCorrections(ctx, desired.SyncDaemon, current)
-	}
 	if errChanged || current != before {
 		c.env.Changed(netstate.Key{})
 		c.env.Reevaluate()
@@ -199,36 +241,57 @@ func (c *ConnSync) apply(ctx context.Context, desired ipvs.Sync) error {
 	return err
 }
 
-// restartCorrections stops Correct, and starts it again if the daemons run.
-func (c *ConnSync) restartCorrections(ctx context.Context, daemon ipvs.SyncDaemon, current ipvs.SyncState) {
-	if c.stopCorrecting != nil {
-		c.stopCorrecting()
-		c.stopCorrecting = nil
+// restartExchange stops the exchange, and starts a new one if the daemons run.
+func (c *ConnSync) restartExchange(ctx context.Context, daemon ipvs.SyncDaemon, current ipvs.SyncState) {
+	if c.stopExchange != nil {
+		c.stopExchange()
+		c.stopExchange = nil
 	}
-	if c.Correct == nil || !current.Running || !current.Source.IsValid() {
+	if c.access.Open == nil || !current.Running || !current.Source.IsValid() {
 		return
 	}
+	e := &exchange{
+		syncHost: c.host, changed: c.recheck, outages: outages{},
+		receiver: bulksync.NewReceiver(len(c.env.View().Groups), c.access.Transfers.Transferred()),
+	}
+	e.request()
+	c.mu.Lock()
+	c.exchange = e
+	c.mu.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	running.Go(func() {
-		for ctx.Err() == nil {
-			if err := c.Correct(ctx, daemon, current); err != nil {
-				c.env.RetryLog.Warn("Failed to remove synced UDP flows of former real servers; retrying", "error", err)
-			}
-			wakeup.Sleep(ctx, syncRetryInterval)
-		}
-	})
-	c.stopCorrecting = func() {
+	running.Go(func() { e.run(ctx, func() (syncwire.Channel, error) { return c.access.Open(daemon, current) }) })
+	c.stopExchange = func() {
 		cancel()
 		running.Wait()
 	}
 }
 
-// reportCold reports a change of SyncStatus.Cold, and returns the time until the next one.
-func (c *ConnSync) reportCold() time.Duration {
+// advanceTransfer requests what is missing. A transfer that makes progress keeps a cold director cold, but never
+// makes a warm one cold.
+func (c *ConnSync) advanceTransfer() {
+	if c.stopExchange == nil {
+		return
+	}
+	c.exchange.request()
+	if _, heardAt := c.exchange.status(); c.reportedCold {
+		c.mu.Lock()
+		c.heardAt = heardAt
+		c.mu.Unlock()
+	}
+}
+
+// reportProgress reports a change of SyncStatus.Cold or Transfer, and returns the time until Cold may end.
+func (c *ConnSync) reportProgress() time.Duration {
 	status := c.Status()
-	if status.Cold != c.reportedCold {
-		c.reportedCold = status.Cold
+	if status.Running && status.Transfer.Received != c.reported.Received {
+		c.env.Log.Info("The transfer of connections has changed", "complete", status.Transfer.Complete, "receivedGroups", bits.OnesCount32(status.Transfer.Received))
+		if err := c.access.Transfers.SetTransferred(status.Transfer.Received); err != nil {
+			c.env.RetryLog.Warn("Failed to record the transfer of connections; the next process will repeat it", "error", err)
+		}
+	}
+	if status.Cold != c.reportedCold || status.Transfer != c.reported {
+		c.reportedCold, c.reported = status.Cold, status.Transfer
 		c.env.Changed(netstate.Key{})
 		c.env.Reevaluate()
 	}
@@ -238,23 +301,28 @@ func (c *ConnSync) reportCold() time.Duration {
 	return time.Until(status.ColdUntil)
 }
 
-// Status returns the current status. A director is cold for the preemption delay after its daemons
-// started, by when its peers have sent every connection that carries traffic. If the daemons cannot
-// run, waiting is pointless and the director is not cold.
+// Status returns the current status. If the daemons cannot run, waiting is pointless and the director is not cold.
 func (c *ConnSync) Status() SyncStatus {
-	pool, now := c.env.View().Pool, c.env.Clock.Boot()
+	pool, boot, now := c.env.View().Pool, c.env.Clock.Boot(), time.Now()
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	status := SyncStatus{
 		Enabled: pool.ConnectionSync.Enabled, Running: c.state.Running, Ports: c.state.Ports, AddressLost: c.state.AddressLost,
-		Source: c.state.Source, Err: c.err,
+		Source: c.state.Source, Err: c.err, Transfer: bulksync.Status{Complete: true},
 	}
-	remaining := pool.Election.Preemption.Delay
+	w := warmUp{startedAt: now, delay: pool.Election.Preemption.Delay, heardAt: c.heardAt}
 	if c.state.Running {
-		remaining -= now - c.state.Since
+		w.startedAt = now.Add(c.state.Since - boot)
 	}
-	if status.Enabled && c.err == nil && remaining > 0 {
-		status.Cold, status.ColdUntil = true, time.Now().Add(remaining)
+	e := c.exchange
+	c.mu.Unlock()
+	if e != nil && status.Running {
+		status.Transfer, _ = e.status()
+	}
+	w.transfer = status.Transfer
+	// Most calls come long after the timer's end, and need not wait for the store.
+	w.spreads = now.Before(w.startedAt.Add(w.delay)) && c.host.spreadsAny()
+	if until := w.coldUntil(); status.Enabled && status.Err == nil && now.Before(until) {
+		status.Cold, status.ColdUntil = true, until
 	}
 	return status
 }

@@ -44,7 +44,9 @@ type Peer struct {
 	LacksFailStatic bool `json:"-"`
 	// LacksRoutePolicy is the same for v1alpha1.CapabilityRoutePolicy.
 	LacksRoutePolicy bool `json:"-"`
-	Rank             Rank `json:"rank,omitzero"`
+	// LacksTransfer is the same for v1alpha1.CapabilityConnectionTransfer.
+	LacksTransfer bool `json:"-"`
+	Rank          Rank `json:"rank,omitzero"`
 }
 
 // SyncReport is the part of a peer's status that shows whether its connections can arrive.

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
+	"github.com/lvs-operator/lvs-operator/internal/director/bulksync"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
@@ -104,9 +106,7 @@ func Syncing(s handoff.SyncStatus, others []peers.Peer) conditions.Syncing {
 			})
 		}
 	}
-	if s.Cold {
-		syncing.ColdUntil = s.ColdUntil.Round(time.Second)
-	}
+	syncing.Cold, syncing.Incomplete = s.Cold, incomplete(s.Transfer)
 	switch {
 	case s.Err == nil:
 	case errors.Is(s.Err, ipvs.ErrSyncDaemonTaken):
@@ -115,4 +115,26 @@ func Syncing(s handoff.SyncStatus, others []peers.Peer) conditions.Syncing {
 		syncing.Failure = conditions.Failure{Reason: v1alpha1.ReasonSyncFailed, Message: s.Err.Error()}
 	}
 	return syncing
+}
+
+// incomplete returns why a warm director may lack idle connections, or the zero Failure.
+func incomplete(transfer bulksync.Status) conditions.Failure {
+	reason, cause := v1alpha1.ReasonTransferIncomplete, ""
+	sender := cmp.Or(transfer.Node, "the active director")
+	switch transfer.Failure {
+	case bulksync.NoFailure:
+		if transfer.Complete {
+			return conditions.Failure{}
+		}
+		reason, cause = v1alpha1.ReasonWarmedUp, "their transfer has not finished yet"
+	case bulksync.Unsupported:
+		reason, cause = v1alpha1.ReasonWarmedUp, sender+" has a version that cannot transfer them"
+	case bulksync.Silent:
+		cause = sender + " does not answer the request for them; allow the multicast group of connection sync between the directors"
+	case bulksync.Lossy:
+		cause = "messages from " + sender + " get lost; check the network, and the load of this node"
+	case bulksync.TooLarge:
+		cause = "the kernel of " + sender + " cannot list so many connections in time; Linux 6.14 and later can"
+	}
+	return conditions.Failure{Reason: reason, Message: "idle connections of other directors may be missing, because " + cause}
 }

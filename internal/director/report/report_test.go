@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
+	"github.com/lvs-operator/lvs-operator/internal/director/bulksync"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
@@ -96,5 +98,21 @@ func TestSyncIgnoresDeadPeers(t *testing.T) {
 	others := []peers.Peer{{Node: "dead", Sync: peers.SyncReport{Ports: 8}}, {Node: "restarting", Sync: peers.SyncReport{Forwards: true}}}
 	if got := Syncing(handoff.SyncStatus{}, others).Peers; len(got) != 1 || got[0].Node != "restarting" {
 		t.Errorf("the peers are %+v, want only the one that forwards", got)
+	}
+}
+
+func TestIncompleteTransfer(t *testing.T) {
+	for transfer, want := range map[bulksync.Status][2]string{
+		{Complete: true}: {},
+		{}:               {v1alpha1.ReasonWarmedUp, "not finished"},
+		{Failure: bulksync.Unsupported, Node: "lb-1"}: {v1alpha1.ReasonWarmedUp, "lb-1 has a version"},
+		{Failure: bulksync.Silent}:                    {v1alpha1.ReasonTransferIncomplete, "the active director does not answer"},
+		{Failure: bulksync.Lossy, Node: "lb-1"}:       {v1alpha1.ReasonTransferIncomplete, "from lb-1 get lost"},
+		{Failure: bulksync.TooLarge, Node: "lb-1"}:    {v1alpha1.ReasonTransferIncomplete, "Linux 6.14"},
+	} {
+		got := Syncing(handoff.SyncStatus{Enabled: true, Running: true, Transfer: transfer}, nil).Incomplete
+		if got.Reason != want[0] || !strings.Contains(got.Message, want[1]) {
+			t.Errorf("%+v is reported as %+v, want %q", transfer, got, want)
+		}
 	}
 }

@@ -107,6 +107,12 @@ func (v *View) Routed(vip netip.Addr) bool {
 // GroupOf returns the number of a VIP's group.
 func (v *View) GroupOf(vip netip.Addr) int { return election.GroupOf(vip, len(v.Groups)) }
 
+// Stale reports whether a group's last decision is too old to rely on. After a stall, a reader may
+// run before the elector does, and must not see the director as the leader.
+func (v *View) Stale(g *Group, now time.Time) bool {
+	return now.Sub(g.Decision.At) >= v.Pool.LeaseDuration()
+}
+
 // Any reports whether a group satisfies match.
 func (v *View) Any(match func(*Group) bool) bool { return slices.ContainsFunc(v.Groups, match) }
 

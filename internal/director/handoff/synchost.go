@@ -1,0 +1,118 @@
+package handoff
+
+import (
+	"context"
+	"net/netip"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/bulksync"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+	"github.com/lvs-operator/lvs-operator/internal/programmer"
+)
+
+// Store is the part of programmer.Store that connection sync uses.
+type Store interface {
+	Keys() []netstate.Key
+	Outcome(netstate.Key) (programmer.Outcome, bool)
+	Plan(netstate.Key) (plan.Desired, bool)
+	Spreading() []netstate.Key
+}
+
+// Marks is the part of ipvs.Marks that connection sync uses.
+type Marks interface {
+	MarkOf(netstate.ServiceKey) uint32
+	MarkedService(mark uint32) (netstate.ServiceKey, bool)
+}
+
+// Node is what only the director as a whole knows.
+type Node interface {
+	// Programmed reports whether all plans have been in the kernel.
+	Programmed() bool
+	// SharesIPVS reports whether kube-proxy has IPVS services for the VIPs too.
+	SharesIPVS() bool
+}
+
+// syncHost describes the director to packages staleflows and bulksync. Their interfaces document its methods.
+type syncHost struct {
+	Marks
+	Node
+	env    *state.Env
+	store  Store
+	urgent *wakeup.Gate
+}
+
+func (h syncHost) VIPs() []netstate.Key { return h.store.Keys() }
+
+func (h syncHost) State(vip netip.Addr) (netstate.State, bool) {
+	outcome, known := h.store.Outcome(netstate.Key{Addr: vip})
+	return outcome.State, known
+}
+
+func (h syncHost) DrainRemaining(key netstate.DestinationKey) (time.Duration, bool) {
+	outcome, _ := h.store.Outcome(key.Service.Key)
+	desired, _ := h.store.Plan(key.Service.Key)
+	since, draining := outcome.Draining[key]
+	return max(desired.Policy(key.Service).DrainTimeout-time.Since(since), 0), draining
+}
+
+func (h syncHost) GroupOf(vip netip.Addr) int { return h.env.View().GroupOf(vip) }
+
+func (h syncHost) AwaitAnnouncements(ctx context.Context) { h.urgent.Wait(ctx) }
+
+// leads is false after a stall, until the election has caught up.
+func (h syncHost) leads(view *state.View, g *state.Group) bool {
+	return g.Leader && !view.Stale(g, h.env.Clock.Now())
+}
+
+func (h syncHost) Decides(vip netip.Addr) bool {
+	view := h.env.View()
+	g := view.Groups[view.GroupOf(vip)]
+	return h.leads(view, g) || view.Pool.BGP.HasRacks() && h.env.Peers().ByNode(g.Holder).OtherRack
+}
+
+// Authoritative waits for the last messages of a group's previous director.
+func (h syncHost) Authoritative() (groups uint32) {
+	view := h.env.View()
+	for number, g := range view.Groups {
+		if h.leads(view, g) && time.Since(g.Since) >= SyncDelay && h.Programmed() {
+			groups |= 1 << number
+		}
+	}
+	return groups
+}
+
+func (h syncHost) Spreads(vip netip.Addr) bool {
+	if h.env.View().Pool.BGP.RangeOf(vip).NoBGP {
+		return false
+	}
+	desired, _ := h.store.Plan(netstate.Key{Addr: vip})
+	return desired.Spreads()
+}
+
+// spreadsAny reports whether all directors forward some VIP.
+func (h syncHost) spreadsAny() bool {
+	settings := h.env.View().Pool.BGP
+	if settings == nil {
+		return false
+	}
+	for _, key := range h.store.Spreading() {
+		if !settings.RangeOf(key.Addr).NoBGP {
+			return true
+		}
+	}
+	return false
+}
+
+// holders returns the active director of each group.
+func (h syncHost) holders() []bulksync.Holder {
+	view, set := h.env.View(), h.env.Peers()
+	holders := make([]bulksync.Holder, len(view.Groups))
+	for number, g := range view.Groups {
+		peer := set.ByNode(g.Holder)
+		holders[number] = bulksync.Holder{Node: g.Holder, Epoch: g.Epoch, Unneeded: g.Leader || peer.OtherRack, Unsupported: peer.LacksTransfer}
+	}
+	return holders
+}
