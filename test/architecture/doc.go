@@ -1,3 +1,3 @@
 // Package architecture tests the structure of the module: transitive dependencies, which the linter
-// does not follow, and the size of types, packages and files.
+// does not follow, the length of files, and package comments.
 package architecture
