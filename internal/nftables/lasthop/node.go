@@ -42,17 +42,15 @@ func (h *LastHop) offerIPv6ToNode(want netstate.LastHop) error {
 
 // nodeDelivery returns the chains that follow all other DNAT rules. Any other connection with netstate.MasqueradeMark has
 // been translated by then.
-func nodeDelivery(needed bool) (t nft.Table) {
+func nodeDelivery(needed bool) []nft.Chain {
 	if !needed {
-		t.Omit(podsTable(), toNodeChain, toNodeOutChain)
-		return t
+		return nil
 	}
 	var rules []nft.Rule
 	for _, f := range nft.Families {
 		rules = append(rules, f.Rule("a program of the node", nft.SkipInCopies(), nft.CTMark.HasAny(netstate.MasqueradeMark), f.DNATToHeaders()))
 	}
-	t.Chains = []nft.Chain{toNodeChain.In(podsTable(), rules...), toNodeOutChain.In(podsTable(), rules...)}
-	return t
+	return []nft.Chain{toNodeChain.In(podsTable(), rules...), toNodeOutChain.In(podsTable(), rules...)}
 }
 
 func hasNodeBackend(hop netstate.LastHop) bool {

@@ -168,13 +168,9 @@ func untranslatedRules(f nft.Family) []nft.Rule {
 
 // replyMarking returns the chains that mark replies for netstate.LastHop.Returning. Each exists only
 // while it is needed. The first interface has index 0, which takes no bits.
-func replyMarking(links []string) (t nft.Table) {
-	if len(links) < 2 {
-		t.Omit(podsTable(), replyLinkChain)
-	}
+func replyMarking(links []string) []nft.Chain {
 	if len(links) == 0 {
-		t.Omit(podsTable(), replyMarkChain, replyMarkOutChain)
-		return t
+		return nil
 	}
 	returning := nft.CTMark.HasAny(netstate.ReplyMark)
 	replies := replyMarkChain.In(podsTable(),
@@ -186,9 +182,9 @@ func replyMarking(links []string) (t nft.Table) {
 		replies.Add(nft.NewRule("leaves on "+links[index], nft.IsReply(), connectionReturnsOn(index), setPacketMark(index)))
 	}
 	// A pod in the host network replies from the node's InternalIP, which may be on another network.
-	t.Chains = []nft.Chain{replies, replyMarkOutChain.In(podsTable(), replies.Rules...)}
+	chains := []nft.Chain{replies, replyMarkOutChain.In(podsTable(), replies.Rules...)}
 	if len(links) > 1 {
-		t.Chains = append(t.Chains, requests)
+		chains = append(chains, requests)
 	}
-	return t
+	return chains
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// writer queues one transaction on the table.
+// writer queues one transaction on the table. It derives each deletion from the previous state, and
+// never from the kernel, which shows the old table until build's transaction is committed.
 type writer struct {
 	conn *nftables.Conn
 	// The other fields are those of the LastHop.
@@ -51,12 +52,12 @@ func (w *writer) writeLayout(want netstate.LastHop) error {
 // changeLayout adds or removes the rules that only some states need. Unused interval sets stay.
 func (w *writer) changeLayout(have, want netstate.LastHop) error {
 	if !slices.Equal(have.Returning, want.Returning) {
-		if err := replyMarking(want.Returning).Queue(w.conn); err != nil {
+		if err := w.replaceChains(replyMarking(have.Returning), replyMarking(want.Returning)); err != nil {
 			return err
 		}
 	}
-	if needed := hasNodeBackend(want); needed != hasNodeBackend(have) {
-		if err := nodeDelivery(needed).Queue(w.conn); err != nil {
+	if hadNode, hasNode := hasNodeBackend(have), hasNodeBackend(want); hadNode != hasNode {
+		if err := w.replaceChains(nodeDelivery(hadNode), nodeDelivery(hasNode)); err != nil {
 			return err
 		}
 	}
@@ -68,6 +69,17 @@ func (w *writer) changeLayout(have, want netstate.LastHop) error {
 		return nil
 	}
 	return w.writeLayout(want)
+}
+
+// replaceChains queues the chains in want, and the deletion of the other chains in have.
+func (w *writer) replaceChains(have, want []nft.Chain) error {
+	for _, old := range have {
+		stays := slices.ContainsFunc(want, func(c nft.Chain) bool { return c.Chain.Name == old.Chain.Name })
+		if !stays {
+			w.deleteChain(old.Chain)
+		}
+	}
+	return nft.Table{Chains: want}.Queue(w.conn)
 }
 
 // change queues the difference between two states. Only services that differ are written.

@@ -72,6 +72,7 @@ func (t *Table) Diff(conn *nftables.Conn) (differs bool) {
 }
 
 // Queue adds the commands that create or update the tables, sets and chains to a transaction.
+// It looks up Unused and Obsolete in the kernel, so the transaction must not have deleted them or their table.
 func (t Table) Queue(conn *nftables.Conn) error {
 	for _, table := range t.create {
 		conn.AddTable(table)
