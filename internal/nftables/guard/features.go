@@ -50,6 +50,9 @@ func (f Features) withExisting(conn *nftables.Conn) Features {
 		if !f.Has(Translated) && mayHaveElements(conn, existing, serverSet(family)) {
 			f |= Translated
 		}
+		if !f.Has(Ranges) && mayHaveElements(conn, existing, rangeSet(replySet(inetTable(), family))) {
+			f |= Ranges
+		}
 		if existing[egressSet(family).Name] && mayHaveElements(conn, existing, egressSet(family)) {
 			f |= Egress
 		}

@@ -54,8 +54,12 @@ func serverSet(f nft.Family) *nftables.Set { return f.NewSet(inetTable(), server
 func toServer(f nft.Family) nft.Expr   { return f.Daddr().In(serversSet + f.Version) }
 func fromServer(f nft.Family) nft.Expr { return f.Saddr().In(serversSet + f.Version) }
 
+func replySet(table *nftables.Table, f nft.Family) *nftables.Set {
+	return f.NewSet(table, repliesSet, f.ServiceType())
+}
+
 func replySets(table *nftables.Table, f nft.Family, s Settings) []nft.Set {
-	single := nft.Set{Set: f.NewSet(table, repliesSet, f.ServiceType()), Exclusive: s.NAT != nil}
+	single := nft.Set{Set: replySet(table, f), Exclusive: s.NAT != nil}
 	ranges := nft.Set{Set: rangeSet(single.Set), Exclusive: single.Exclusive}
 	for _, from := range cmp.Or(s.NAT, &netstate.Translation{}).Replies {
 		switch element := elementOf(from.Entry(from.Addr)); {
