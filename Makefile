@@ -120,7 +120,7 @@ test-long: ## Run the tests that make test omits.
 
 .PHONY: test-properties
 test-properties: ## Run the property tests with 100 cases instead of the 10 of make test.
-	@GO=$(GO) hack/test.sh properties ./internal/kernel/kerneltest
+	@GO=$(GO) hack/test.sh properties ./internal/kernel/kerneltest ./test/rulesets
 
 .PHONY: test-unit
 test-unit: ## Run the tests that need nothing but Go. On macOS, it omits the packages that need Linux.

@@ -50,7 +50,7 @@ long)
   ;;
 properties)
   # rapid's default is 100 cases.
-  in_guest -run '^TestKernelContract$' "$@" &
+  in_guest -run '^(TestKernelContract|TestUpdated.*EqualsRewritten)$' "$@" &
   on_host properties -count=1 -skip "^($slow)\$" $(packages_with pgregory.net/rapid) || failed=1
   ;;
 esac
