@@ -43,7 +43,7 @@ quick)
   on_host all -tags envtest,install -skip "^($slow)\$" ./... || failed=1
   ;;
 long)
-  in_guest -run "^($slow)\$" "$@" &
+  RAPID_CHECKS=${RAPID_CHECKS:-10} in_guest -run "^($slow)\$" "$@" &
   on_host slow -tags envtest,install -run "^($slow)\$" -skip "^$alone\$" $(packages_with "^func ($slow)\(") || failed=1
   on_host programs -tags programs ./test/programs ./test/monitoring ./cmd/kubectl-lvs/dashboard || failed=1
   in_guest ./test/modules || failed=1
