@@ -99,7 +99,9 @@ func (s ejectionSite) ejectsAndRestores(t *testing.T, f serverFailure) {
 	if metrics := f.by.Metrics(t); metrics[f.prefix+"_ejected_servers"] != 1 || metrics[f.prefix+"_ejections_total"] == 0 {
 		t.Errorf("the metrics do not show one ejected server: %v", metrics)
 	}
-	wantNoFailures(t, rigtest.Requests(t, address, 12))
+	// Hold uses fresh source ports, and fails the test unless each connection is answered. A port that
+	// the traffic has used may still have an IPVS entry for the ejected server.
+	rigtest.Must(t, s.Hold(t, address, 12).Close())
 	if lost := open.Probe(rigtest.SlowResponse); len(lost) > 0 {
 		t.Errorf("open connections were lost: %v", lost)
 	}
