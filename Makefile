@@ -44,7 +44,7 @@ FROM ?= 00d803c
 # The oldest version that supports Services of type LoadBalancer.
 SERVICES_FROM ?= 0305ef6
 # The last released version, to which a rollback returns.
-ROLLBACK_TO ?= 130f3478
+ROLLBACK_TO ?= d43b9584
 
 E2E = $(GO) test -tags e2e -count=1 -parallel 3
 # Parts can run at the same time, each in a lab with a name of its own.
@@ -68,6 +68,9 @@ lifecycle = cd test/robustness/lifecycle && $(RIG) -timeout 0 -v -run '^$(1)$$' 
   -compare=$(or $(COMPARE),true) $(if $(FLOW_CACHE),-flow-cache) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 # checkout COMMIT clones a commit of this repository as out/baseline.
 checkout = rm -rf out/baseline && git clone -qn . out/baseline && git -C out/baseline checkout -q $(1)
+# build_release VERSION,COMMIT builds an older release for the rig tests that need that very version.
+build_release = rm -rf out/$(1) && mkdir -p out/$(1) && git archive $(2) | tar -x -C out/$(1) && \
+  $(GO) -C out/$(1) build -buildvcs=false -o ../previous/bin/$(1)/ ./cmd/director ./cmd/realserver
 # The parts of e2e-all. The part rig needs no cluster. Each of the others runs on a cluster of its
 # own, and selects groups of TestE2E. The part rest has all remaining groups.
 PARTS         := rig network pods routed services egress kube-proxy rest update tutorials kubeadm cilium calico
@@ -235,8 +238,8 @@ e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PA
 e2e-rig:
 	rm -rf out/previous && mkdir -p out/previous && git archive $(ROLLBACK_TO) | tar -x -C out/previous
 	$(GO) -C out/previous build -buildvcs=false -o bin/ ./cmd/director ./cmd/realserver
-	rm -rf out/0.3.0 && mkdir -p out/0.3.0 && git archive 2726f18 | tar -x -C out/0.3.0
-	$(GO) -C out/0.3.0 build -buildvcs=false -o ../previous/bin/0.3.0/ ./cmd/director ./cmd/realserver
+	$(call build_release,0.3.0,2726f18)
+	$(call build_release,0.6.0,130f3478)
 	$(RIG) -timeout $(if $(VIRTUAL_TIME),$(VIRTUAL_TIMEOUT),150m) ./test/rig -args -all $(if $(VIRTUAL_TIME),-virtual-time) -previous $(abspath out/previous/bin)
 	$(MAKE) robustness FOR=3m
 	$(MAKE) robustness REPLAY=test/robustness/testdata

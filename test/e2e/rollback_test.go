@@ -20,7 +20,6 @@ import (
 const (
 	rollbackVIP, rollbackVIP6 = "192.168.11.200", "fd00:11::200"
 	natVIP, natGateway        = "192.168.11.201", "192.168.11.254"
-	checkedVIP                = "192.168.11.202"
 	// rollbackRate is the number of new connections per second to each VIP.
 	rollbackRate = 5
 )
@@ -61,18 +60,12 @@ func upgradeAndRollBack(t *testing.T, directors int) {
 	wantOpen()
 	callers = append(callers, mail.callFromVIP(t, director1, worker)...)
 	wantEchoes(t, callers)
-	// Only the chart's Job can have added this type of check to the CRDs.
-	s.createReady(t, newVirtualServer("checked", checkedVIP, func(spec *v1alpha1.VirtualServerSpec) {
-		spec.HealthChecks[0].Type = v1alpha1.HealthCheckVIP
-		spec.HealthChecks[0].Port = 80
-	}))
 	s.wantNoFailure(t, "rollback", addresses, func() {
 		noError(t, next.Helm(t.Context(), "rollback", deploy.Release, "--namespace", deploy.Namespace))
 		s.awaitImage(t, func(image string) bool { return image == earlier })
 	})
 	wantOpen()
 	wantEchoes(t, append(callers, mail.callFromVIP(t, worker)...))
-	s.awaitCondition(t, "checked", v1alpha1.ConditionAccepted, v1alpha1.ReasonInvalid)
 
 	// The earlier version must also be able to add VIPs, and to remove those that this one has changed.
 	added := loadBalancer("added", 80, intstr.FromInt32(cniPort), map[string]string{"kind": "web"})

@@ -171,7 +171,7 @@ func TestIPv6OnlyDirectors(t *testing.T) {
 // Version 0.6.0 cannot read an IPv6 group, and takes the daemons for those of another program.
 func TestRollbackOfIPv6OnlyDirectors(t *testing.T) {
 	rigtest.Long(t)
-	previous := rigtest.Previous(t, "director")
+	previous := rigtest.Previous(t, "0.6.0/director")
 	p, _ := newIPv6Pair(t)
 	p.awaitSynced(t)
 	active, standby := p.roles(t)

@@ -123,9 +123,10 @@ func TestLoneKernel(t *testing.T) {
 }
 
 // TestLoneDirectorChangesVersion upgrades the only director and rolls it back, while clients keep resolving the VIPs.
+// 0.6.0 is the last version that copies them to the announcement interface.
 func TestLoneDirectorChangesVersion(t *testing.T) {
 	rigtest.Long(t)
-	previous := rigtest.Previous(t, "director")
+	previous := rigtest.Previous(t, "0.6.0/director")
 	p, node := newLoneDirector(t, previous)
 	replaceWith := func(program string, hasCopies bool) {
 		t.Helper()
