@@ -112,7 +112,8 @@ func (s *session) describeRoles(view *state.View, status *conditions.DirectorOut
 	status.RolePending = errors.Is(view.Host.Err, state.ErrPending)
 	for number, g := range view.Groups {
 		pending := !g.PendingSince.IsZero() && time.Since(g.PendingSince) < pendingTimeout
-		status.RolePending = status.RolePending || pending || g.Leader && view.Stale(g, s.env.Clock.Now())
+		staleLeader := g.Leader && view.Stale(g, s.env.Clock.Now())
+		status.RolePending = status.RolePending || pending || staleLeader
 		if g.Leader {
 			status.Groups = append(status.Groups, v1alpha1.GroupStatus{Group: int32(number), Epoch: g.Decision.Epoch, Since: report.Time(g.Since)})
 		}

@@ -16,6 +16,10 @@ const (
 	maxPasses      = 10
 	silenceTimeout = 30 * time.Second
 	retryInterval  = 5 * time.Minute
+	// A table that is too large costs its director the most, and stays too large with the next one.
+	tooLargeRetryInterval = time.Hour
+	// minRestartInterval keeps a flapping health check from occupying the active director.
+	minRestartInterval = time.Minute
 	// requestInterval is the shortest time between two requests.
 	requestInterval = 400 * time.Millisecond
 )
@@ -53,7 +57,9 @@ type Status struct {
 	Received uint32
 	// Complete means that no other group needs a transfer.
 	Complete bool
-	// Failure is the worst among the other groups, and Node is that group's holder.
+	// Warm means that Complete has been true with a transfer from a peer. It stays true after a Restart.
+	Warm bool
+	// Failure is the worst among the other groups, and Node is the holder that it concerns.
 	Failure Failure
 	Node    string
 }
@@ -66,6 +72,7 @@ type Receiver struct {
 	requestedAt time.Time
 	// drops is the last known value of syncwire.Channel.Drops.
 	drops uint64
+	warm  bool
 }
 
 // group is the transfer of one group's connections.
@@ -77,7 +84,10 @@ type group struct {
 	heardAt time.Time
 	ended   int
 	failure Failure
-	retryAt time.Time
+	// failedWith is the holder at the time of the failure.
+	failedWith string
+	// No attempt starts before retryAt. restartedAt is the start of the last one that Restart has caused.
+	retryAt, restartedAt time.Time
 }
 
 func (g *group) received() bool { return g.whole >= neededPasses }
@@ -86,7 +96,10 @@ func (g *group) received() bool { return g.whole >= neededPasses }
 func (g *group) requesting() bool { return !g.received() && !g.heardAt.IsZero() }
 
 func (g *group) fail(failure Failure, now time.Time) {
-	g.failure, g.retryAt = failure, now.Add(retryInterval)
+	g.failure, g.failedWith, g.retryAt = failure, g.holder.Node, now.Add(retryInterval)
+	if failure == TooLarge {
+		g.retryAt = now.Add(tooLargeRetryInterval)
+	}
 	g.heardAt, g.ended = time.Time{}, 0
 }
 
@@ -110,11 +123,17 @@ func NewReceiver(groups int, received uint32) *Receiver {
 }
 
 // Restart requests groups again, because this director has missed some of their connections.
-func (r *Receiver) Restart(groups uint32) {
+func (r *Receiver) Restart(groups uint32, now time.Time) {
 	for number := range r.groups {
-		if g := &r.groups[number]; has(groups, number) && g.failure == NoFailure {
-			*g = group{holder: g.holder}
+		g := &r.groups[number]
+		if !has(groups, number) || g.failure != NoFailure {
+			continue
 		}
+		if g.received() {
+			g.retryAt = now.Add(max(0, minRestartInterval-now.Sub(g.restartedAt)))
+			g.restartedAt, g.heardAt, g.ended = g.retryAt, time.Time{}, 0
+		}
+		g.whole = 0
 	}
 	clear(r.passes)
 }
@@ -124,12 +143,13 @@ func (r *Receiver) Restart(groups uint32) {
 func (r *Receiver) Update(holders []Holder, ready bool, now time.Time) (request uint32) {
 	for number := range r.groups {
 		g, holder := &r.groups[number], holders[number]
-		if holder != g.holder {
-			*g = group{holder: holder, whole: g.whole}
+		if holder != g.holder && g.failure != TooLarge {
+			*g = group{whole: g.whole, restartedAt: g.restartedAt}
 		}
+		g.holder = holder
 		possible := ready && !holder.Unneeded && !holder.Unsupported
 		switch {
-		case g.received() || g.failure == TooLarge || now.Before(g.retryAt):
+		case g.received() || now.Before(g.retryAt):
 		case !possible:
 			g.heardAt = time.Time{}
 		case g.requesting() && now.Sub(g.heardAt) > silenceTimeout:
@@ -139,6 +159,7 @@ func (r *Receiver) Update(holders []Holder, ready bool, now time.Time) (request 
 			request |= 1 << number
 		}
 	}
+	r.warm = r.Status().Warm
 	if request == 0 || now.Sub(r.requestedAt) < requestInterval {
 		return 0
 	}
@@ -149,7 +170,8 @@ func (r *Receiver) Update(holders []Holder, ready bool, now time.Time) (request 
 // SetDrops takes the value of syncwire.Channel.Drops before a request is sent.
 func (r *Receiver) SetDrops(drops uint64) { r.drops = drops }
 
-// Handle takes the note of another director, and reports whether it is part of a transfer that this one waits for.
+// Handle takes the note of another director, and reports whether it is progress that is worth waiting for. After
+// the second pass with a loss, it no longer is.
 // With syncwire.Last, drops is the current value of syncwire.Channel.Drops.
 func (r *Receiver) Handle(from netip.Addr, note syncwire.Note, drops uint64, now time.Time) (awaited bool) {
 	if note.Kind != syncwire.Part && note.Kind != syncwire.Last && note.Kind != syncwire.Truncated {
@@ -160,6 +182,7 @@ func (r *Receiver) Handle(from netip.Addr, note syncwire.Note, drops uint64, now
 		if g := &r.groups[number]; has(note.Groups, number) && g.requesting() {
 			g.heardAt = now
 			groups = append(groups, g)
+			awaited = awaited || g.ended-g.whole < 2
 		}
 	}
 	if len(groups) == 0 {
@@ -173,13 +196,13 @@ func (r *Receiver) Handle(from netip.Addr, note syncwire.Note, drops uint64, now
 	p.next = note.Number + 1
 	r.passes[from] = p
 	if note.Kind == syncwire.Part {
-		return true
+		return awaited
 	}
 	// The daemon has a smaller buffer than this process, so it can have lost a message that arrived here.
 	for _, g := range groups {
 		g.endPass(note.Kind, p.lossless && drops == p.drops, now)
 	}
-	return true
+	return awaited
 }
 
 func (g *group) endPass(kind syncwire.Kind, lossless bool, now time.Time) {
@@ -192,7 +215,7 @@ func (g *group) endPass(kind syncwire.Kind, lossless bool, now time.Time) {
 	}
 	switch g.ended++; {
 	case g.received():
-		g.failure = NoFailure
+		g.failure, g.failedWith = NoFailure, ""
 	case g.ended >= maxPasses:
 		g.fail(Lossy, now)
 	}
@@ -202,17 +225,19 @@ func (g *group) endPass(kind syncwire.Kind, lossless bool, now time.Time) {
 func (r *Receiver) Status() Status {
 	status := Status{Complete: true}
 	for number, g := range r.groups {
-		failure := g.failure
+		failure, node := g.failure, cmp.Or(g.failedWith, g.holder.Node)
 		if g.holder.Unsupported {
-			failure = Unsupported
+			failure, node = Unsupported, g.holder.Node
 		}
 		switch {
 		case g.received():
 			status.Received |= 1 << number
 		case g.holder.Unneeded:
 		case status.Complete || failure > status.Failure:
-			status.Complete, status.Failure, status.Node = false, failure, g.holder.Node
+			status.Complete, status.Failure, status.Node = false, failure, node
 		}
 	}
+	transferred := status.Complete && status.Received != 0
+	status.Warm = r.warm || transferred
 	return status
 }

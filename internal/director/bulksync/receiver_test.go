@@ -76,13 +76,18 @@ func TestEachGroupNeedsThreeWholePasses(t *testing.T) {
 		t.Errorf("it repeats the request %b at once", got)
 	}
 	w.whole(lb1, 0b001, 1)
-	w.want("with both", Status{Received: 0b011, Complete: true}, 0)
+	w.want("with both", Status{Received: 0b011, Complete: true, Warm: true}, 0)
 	w.holders[0], w.holders[2] = Holder{Node: "lb-2"}, Holder{Node: "lb-2"}
-	w.want("after it has handed over", Status{Received: 0b011, Node: "lb-2"}, 0b100)
-	w.Restart(0b001)
-	w.want("after it has lost entries", Status{Received: 0b010, Node: "lb-2"}, 0b101)
+	w.want("after it has handed over", Status{Received: 0b011, Warm: true, Node: "lb-2"}, 0b100)
+	w.Restart(0b001, w.now)
+	w.want("after it has lost entries", Status{Received: 0b010, Warm: true, Node: "lb-2"}, 0b101)
+	w.whole(lb2, 0b101, 3)
+	w.Restart(0b001, w.now)
+	w.want("after it has lost them again", Status{Received: 0b110, Warm: true, Node: "lb-2"}, 0)
+	w.now = w.now.Add(minRestartInterval - 6*time.Second)
+	w.want("a minute after the first time", Status{Received: 0b110, Warm: true, Node: "lb-2"}, 0b001)
 
-	newWaiting(t, 0b1, Holder{Node: "lb-1"}).want("after a restart of the process", Status{Received: 1, Complete: true}, 0)
+	newWaiting(t, 0b1, Holder{Node: "lb-1"}).want("after a restart of the process", Status{Received: 1, Complete: true, Warm: true}, 0)
 }
 
 func TestPassWithALossDoesNotCount(t *testing.T) {
@@ -97,7 +102,7 @@ func TestPassWithALossDoesNotCount(t *testing.T) {
 		lossy(w)
 		w.want("after "+name, Status{Node: "lb-1"}, 1)
 		w.whole(lb1, 1, 1)
-		w.want("after "+name+" and a whole pass", Status{Received: 1, Complete: true}, 0)
+		w.want("after "+name+" and a whole pass", Status{Received: 1, Complete: true, Warm: true}, 0)
 	}
 }
 
@@ -133,12 +138,19 @@ func TestFailedTransfers(t *testing.T) {
 		tc.fail(w)
 		failed := Status{Failure: tc.failure, Node: "lb-1"}
 		w.want("after "+name, failed, 0)
-		w.Restart(1)
+		w.Restart(1, w.now)
 		w.want("after "+name+" and lost entries", failed, 0)
 		w.now = w.now.Add(retryInterval)
 		w.want("long after "+name, failed, tc.retry)
 		w.holders[0] = Holder{Node: "lb-2", Epoch: 2}
-		w.want("with a new holder after "+name, Status{Node: "lb-2"}, 1)
+		if tc.failure != TooLarge {
+			w.want("with a new holder after "+name, Status{Node: "lb-2"}, 1)
+			continue
+		}
+		w.want("with a new holder of the same table", failed, 0)
+		w.now = w.now.Add(tooLargeRetryInterval)
+		w.whole(lb2, 1, 3)
+		w.want("after the table has shrunk", Status{Received: 1, Complete: true, Warm: true}, 0)
 	}
 }
 

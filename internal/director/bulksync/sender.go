@@ -136,7 +136,8 @@ func (p *pass) run(ctx context.Context) error {
 
 // sendEntries sends what has just been read, so that the kernel's own message about a later change arrives after it.
 func (p *pass) sendEntries(entries []syncwire.Record) error {
-	if p.note.Groups &= p.wanted(); p.note.Groups == 0 {
+	p.note.Groups &= p.wanted()
+	if p.note.Groups == 0 {
 		return errUnwanted
 	}
 	batches := syncwire.Batches(p.records(entries))

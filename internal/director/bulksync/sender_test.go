@@ -107,6 +107,13 @@ func (s *site) fill(count int) {
 	}
 }
 
+func handshake(client int) syncwire.Record {
+	const synReceived = 3
+	r := wire.Established(client, web, server)
+	r.Flags, r.State = r.Flags|syncwire.Inactive, synReceived
+	return r
+}
+
 func TestSenderSelectsAndCompletesEntries(t *testing.T) {
 	run(t, func(t *testing.T, s *site) {
 		mark := s.active.MarkOf(wire.MarkedService(vip))
@@ -114,8 +121,9 @@ func TestSenderSelectsAndCompletesEntries(t *testing.T) {
 		s.active.Apply(
 			wire.Established(1, web, server), wire.UDP(wire.Established(2, web, server)), wire.Template(wire.Established(3, web, server), 0),
 			toMarked, wire.Template(wire.Established(5, marked, server), mark), wire.Established(6, web, draining),
+			wire.Closing(wire.Established(7, web, server)),
 			// None of these may be sent.
-			wire.Closing(wire.Established(10, web, server)), wire.Established(11, web, "10.0.0.9"), wire.Template(wire.Established(12, web, draining), 0),
+			handshake(10), wire.Established(11, web, "10.0.0.9"), wire.Template(wire.Established(12, web, draining), 0),
 			wire.Established(13, otherVIP+":80", server), wire.Established(14, spreadVIP+":80", server), wire.Established(15, "10.96.0.0:80", server),
 			wire.Template(wire.Established(16, marked, server), mark+1),
 		)
@@ -141,6 +149,7 @@ func TestSenderSelectsAndCompletesEntries(t *testing.T) {
 			{direct, mark, 81, left},
 			{template, mark, 81, 30 * time.Minute},
 			{syncwire.MethodFlags(netstate.TUN), 0, 80, left},
+			{direct | syncwire.Inactive, 0, 80, left},
 		}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("the peer's entries (-want +got):\n%s", diff)
@@ -204,7 +213,7 @@ func TestSenderReportsATruncatedTable(t *testing.T) {
 		s.active.ReadTime = time.Second
 		// A pass shows its progress also while it finds nothing to send.
 		for i := range 1000 {
-			s.active.Apply(wire.Closing(wire.Established(i, web, server)))
+			s.active.Apply(handshake(i))
 		}
 		s.request(0b001, 21*time.Second)
 		time.Sleep(time.Minute)

@@ -31,9 +31,9 @@ type warmUp struct {
 func (w warmUp) coldUntil() time.Time {
 	timer := w.startedAt.Add(w.delay)
 	switch {
-	case w.transfer.Complete && w.transfer.Received != 0 && !w.spreads:
+	case w.transfer.Warm && !w.spreads:
 		return time.Time{}
-	case w.transfer.Complete || w.transfer.Failure != bulksync.NoFailure:
+	case w.transfer.Warm || w.transfer.Complete || w.transfer.Failure != bulksync.NoFailure:
 		// No transfer has the connections of a spread VIP, and only this timer keeps routers away until they have arrived.
 		return timer
 	default:

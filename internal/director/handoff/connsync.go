@@ -154,13 +154,21 @@ func (c *ConnSync) Run(ctx context.Context) {
 		case <-c.recheck:
 		case <-c.audit:
 			nextAudit = time.Time{}
-		case _, open := <-changes:
+		case link, open := <-changes:
 			if open {
 				nextAudit = time.Time{}
+				c.linkChanged(link)
 			} else {
 				changes, watched = nil, ""
 			}
 		}
+	}
+}
+
+// linkChanged repeats the transfer if the daemons' own interface has lost its carrier.
+func (c *ConnSync) linkChanged(link netdev.Link) {
+	if !link.Running && c.stopExchange != nil {
+		c.exchange.restart(allGroups)
 	}
 }
 
@@ -285,7 +293,7 @@ func (c *ConnSync) advanceTransfer() {
 func (c *ConnSync) reportProgress() time.Duration {
 	status := c.Status()
 	if status.Running && status.Transfer.Received != c.reported.Received {
-		c.env.Log.Info("The transfer of connections has changed", "complete", status.Transfer.Complete, "receivedGroups", bits.OnesCount32(status.Transfer.Received))
+		c.env.Log.Info("The number of groups with transferred connections has changed", "groups", bits.OnesCount32(status.Transfer.Received))
 		if err := c.access.Transfers.SetTransferred(status.Transfer.Received); err != nil {
 			c.env.RetryLog.Warn("Failed to record the transfer of connections; the next process will repeat it", "error", err)
 		}

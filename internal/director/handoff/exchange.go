@@ -19,6 +19,8 @@ import (
 // minOutage is how long a peer must be lost to suggest that its sync messages were lost too.
 const minOutage = time.Second
 
+const allGroups = ^uint32(0)
+
 // exchange takes part in connection sync while the daemons run. It corrects stale entries, and sends and requests whole tables.
 type exchange struct {
 	syncHost
@@ -92,11 +94,10 @@ func (e *exchange) receive(from netip.Addr, note syncwire.Note, channel syncwire
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !e.receiver.Handle(from, note, drops, time.Now()) {
-		return
+	if e.receiver.Handle(from, note, drops, time.Now()) {
+		e.heardAt = time.Now()
 	}
-	e.heardAt = time.Now()
-	if note.Kind != syncwire.Part {
+	if note.Kind == syncwire.Last {
 		e.changed.Notify()
 	}
 }
@@ -104,11 +105,11 @@ func (e *exchange) receive(from netip.Addr, note syncwire.Note, channel syncwire
 // request asks the active directors for what this one lacks. It must be called about twice a second.
 func (e *exchange) request() {
 	view, holders := e.env.View(), e.holders()
-	missed := e.outages.ended(e.env.Peers().Gossip) || view.Primary().Observed && !view.Primary().Running
-	e.mu.Lock()
-	if missed {
-		e.receiver.Restart(^uint32(0))
+	noCarrier := view.Primary().Observed && !view.Primary().Running
+	if e.outages.ended(e.env.Peers().Gossip) || noCarrier {
+		e.restart(allGroups)
 	}
+	e.mu.Lock()
 	channel := e.channel
 	groups := e.receiver.Update(holders, view.Candidacy.Candidate, time.Now())
 	e.mu.Unlock()
@@ -126,12 +127,15 @@ func (e *exchange) request() {
 
 // EntriesLost implements staleflows.Director.
 func (e *exchange) EntriesLost(vip netip.Addr) {
-	if e.Spreads(vip) {
-		return
+	if !e.Spreads(vip) {
+		e.restart(1 << e.GroupOf(vip))
 	}
+}
+
+func (e *exchange) restart(groups uint32) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.receiver.Restart(1 << e.GroupOf(vip))
+	e.receiver.Restart(groups, time.Now())
 }
 
 func (e *exchange) updateVIP(key netstate.Key) {
@@ -160,7 +164,10 @@ func (o outages) ended(view gossip.View) (ended bool) {
 			o[m.Node] = m
 		case wasLost && m.Liveness.Heard():
 			delete(o, m.Node)
-			ended = ended || m.Started == before.Started && view.Now.Sub(before.Liveness.LostAt) >= minOutage
+			sameProcess, lasted := m.Started == before.Started, view.Now.Sub(before.Liveness.LostAt)
+			if sameProcess && lasted >= minOutage {
+				ended = true
+			}
 		}
 	}
 	return ended

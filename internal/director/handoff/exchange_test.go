@@ -13,6 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
 	"github.com/lvs-operator/lvs-operator/internal/director/bulksync"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/staleflows"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/syncwire"
 	wire "github.com/lvs-operator/lvs-operator/internal/director/syncwire/syncwiretest"
@@ -69,6 +70,7 @@ func (n *syncingNode) Plan(key netstate.Key) (plan.Desired, bool) {
 	service := netstate.Service{Scheduler: map[bool]string{true: "mh", false: "wrr"}[n.spread]}
 	var desired plan.Desired
 	desired.State.Services = map[netstate.ServiceKey]netstate.Service{{Key: key}: service}
+	desired.State.Destinations = map[netstate.DestinationKey]netstate.Destination{{Service: netstate.ServiceKey{Key: key}, Addr: netip.MustParseAddr(syncedServer)}: {}}
 	return desired, true
 }
 
@@ -158,6 +160,7 @@ func withActive(t *testing.T, scenario func(t *testing.T, p *syncingPool, active
 			active.Apply(wire.Established(i, syncedVIP+":80", syncedServer))
 		}
 		scenario(t, p, active)
+		active.stop()
 	})
 }
 
@@ -175,7 +178,7 @@ func TestReturningDirector(t *testing.T) {
 	readTime := func(d time.Duration) func(*syncingNode, *state.View) {
 		return func(n *syncingNode, _ *state.View) { n.ReadTime = d }
 	}
-	received := bulksync.Status{Received: 1, Complete: true}
+	received := bulksync.Status{Received: 1, Complete: true, Warm: true}
 	failed := func(f bulksync.Failure) bulksync.Status { return bulksync.Status{Failure: f, Node: "lb-1"} }
 	for name, tc := range map[string]struct {
 		change  func(*syncingNode, *state.View)
@@ -253,7 +256,7 @@ func TestOnlyASettledHolderSends(t *testing.T) {
 		}
 		active.stop()
 		time.Sleep(state.DefaultLeaseDuration)
-		if active.host.Authoritative() != 0 || active.host.Decides(netip.MustParseAddr(syncedVIP)) {
+		if active.host.Authoritative() != 0 || active.host.Role(netip.MustParseAddr(syncedVIP)) != staleflows.Standby {
 			t.Error("a holder that has stalled for the duration of its Lease still counts as active")
 		}
 	})
@@ -305,4 +308,47 @@ func TestMissedConnectionsAreRequested(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLossesDoNotKeepADirectorCold(t *testing.T) {
+	withActive(t, func(t *testing.T, p *syncingPool, _ *syncingNode) {
+		p.network.Lose(func(_ *wire.Kernel, m syncwire.Message) bool { return m.Note.Number == 7 })
+		if cold := p.coldFor(p.boot("lb-2")); cold > 45*time.Second {
+			t.Errorf("cold for %s, which is longer than two passes of 18 s and a pause", cold)
+		}
+	}, func(n *syncingNode, _ *state.View) { n.ReadTime = 500 * time.Millisecond })
+}
+
+func TestFlappingCheckCostsOneTransferAMinute(t *testing.T) {
+	withActive(t, func(t *testing.T, p *syncingPool, active *syncingNode) {
+		n := p.boot("lb-2")
+		p.coldFor(n)
+		before := active.Readings()
+		for i := range 22 {
+			n.Program(wire.State(t, syncedVIP, []string{syncedServer}[:i%2]...))
+			n.UpdateVIP(netstate.Key{Addr: netip.MustParseAddr(syncedVIP)})
+			for range 10 {
+				if time.Sleep(500 * time.Millisecond); n.Status().Cold {
+					t.Fatal("a synced director has become cold again")
+				}
+			}
+		}
+		time.Sleep(time.Minute)
+		if got := active.Readings() - before; got != 9 || len(n.Entries()) != 1000 {
+			t.Errorf("11 flaps in 110 s have caused %d readings, and left %d entries", got, len(n.Entries()))
+		}
+	})
+}
+
+func TestDrainTimeoutIsOnlyForServersThatLeftThePlan(t *testing.T) {
+	withActive(t, func(t *testing.T, _ *syncingPool, n *syncingNode) {
+		planned := netstate.ServiceKey{Key: netstate.Key{Addr: netip.MustParseAddr(syncedVIP)}}
+		other := planned
+		other.Port = 81
+		down, removed := netip.MustParseAddr(syncedServer), netip.MustParseAddr("10.0.0.8")
+		got := [3]time.Duration{n.host.DrainTimeout(planned, down), n.host.DrainTimeout(planned, removed), n.host.DrainTimeout(other, removed)}
+		if want := [3]time.Duration{0, 30 * time.Second, 0}; got != want {
+			t.Errorf("the timeouts of a failed server, a removed one and a removed service are %v, want %v", got, want)
+		}
+	})
 }

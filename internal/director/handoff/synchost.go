@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/bulksync"
+	"github.com/lvs-operator/lvs-operator/internal/director/staleflows"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
@@ -58,6 +59,19 @@ func (h syncHost) DrainRemaining(key netstate.DestinationKey) (time.Duration, bo
 	return max(desired.Policy(key.Service).DrainTimeout-time.Since(since), 0), draining
 }
 
+func (h syncHost) DrainTimeout(service netstate.ServiceKey, server netip.Addr) time.Duration {
+	desired, _ := h.store.Plan(service.Key)
+	for key := range desired.State.Destinations {
+		if key.Service == service && key.Addr == server {
+			return 0
+		}
+	}
+	if _, planned := desired.State.Services[service]; !planned {
+		return 0
+	}
+	return desired.Policy(service).DrainTimeout
+}
+
 func (h syncHost) GroupOf(vip netip.Addr) int { return h.env.View().GroupOf(vip) }
 
 func (h syncHost) AwaitAnnouncements(ctx context.Context) { h.urgent.Wait(ctx) }
@@ -67,11 +81,19 @@ func (h syncHost) leads(view *state.View, g *state.Group) bool {
 	return g.Leader && !view.Stale(g, h.env.Clock.Now())
 }
 
-func (h syncHost) Decides(vip netip.Addr) bool {
+func (h syncHost) Role(vip netip.Addr) staleflows.Role {
 	view := h.env.View()
-	g := view.Groups[view.GroupOf(vip)]
-	return h.leads(view, g) || view.Pool.BGP.HasRacks() && h.env.Peers().ByNode(g.Holder).OtherRack
+	switch g := view.Groups[view.GroupOf(vip)]; {
+	case h.leads(view, g):
+		return staleflows.Active
+	case view.Pool.BGP.HasRacks() && h.env.Peers().ByNode(g.Holder).OtherRack:
+		return staleflows.Remote
+	default:
+		return staleflows.Standby
+	}
 }
+
+func (h syncHost) HasPeers() bool { return len(h.env.Peers().List) > 0 }
 
 // Authoritative waits for the last messages of a group's previous director.
 func (h syncHost) Authoritative() (groups uint32) {

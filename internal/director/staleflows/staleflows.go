@@ -3,13 +3,12 @@
 // A sync message can arrive seconds after its server was removed, or before this director has added it. The kernel
 // then creates an entry without a destination. It forwards like any other, but no removal of the server ends it, and
 // its packets keep it alive. So a Corrector reads the same messages as the kernel. It binds such an entry when the
-// server arrives, and deletes it when the active director lacks the server too. Start with tracker, which decides that.
+// server arrives, and deletes it when the active director lacks the server too. Start with tracker.track and tracker.resolve.
 package staleflows
 
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/netip"
 	"sync"
 	"time"
@@ -26,6 +25,17 @@ const (
 	maxQueued = 1024
 )
 
+// Role is a director's part in deciding whether a server is gone.
+type Role int
+
+// The roles for one VIP.
+const (
+	Standby Role = iota
+	Active
+	// Remote is a standby in a rack without the active director, which connection sync does not reach.
+	Remote
+)
+
 // Director is the director whose kernel is corrected.
 type Director interface {
 	syncwire.Services
@@ -33,12 +43,18 @@ type Director interface {
 	VIPs() []netstate.Key
 	// Programmed reports whether Services has come to reflect all plans.
 	Programmed() bool
-	// Decides reports whether this director is active for a VIP, or connection sync cannot reach the one that is.
-	Decides(vip netip.Addr) bool
+	Role(vip netip.Addr) Role
+	// HasPeers reports whether the pool has other directors.
+	HasPeers() bool
+	// AwaitAnnouncements returns when no announcement of a VIP is waiting for CPU time.
+	AwaitAnnouncements(context.Context)
 	// SharesIPVS reports whether kube-proxy has entries for the VIPs too. Only marks tell them apart.
 	SharesIPVS() bool
 	// DrainRemaining returns how much longer a destination may drain, or false if it is not draining.
 	DrainRemaining(netstate.DestinationKey) (time.Duration, bool)
+	// DrainTimeout returns how long another director may drain a server that the kernel lacks. It is 0 for a server
+	// that has only failed its health check.
+	DrainTimeout(service netstate.ServiceKey, server netip.Addr) time.Duration
 	// EntriesLost reports that this standby has deleted entries of a VIP that the active director still has.
 	EntriesLost(vip netip.Addr)
 }
@@ -49,6 +65,8 @@ type Corrector struct {
 	channel  syncwire.Channel
 	warn     func(error)
 	queue    chan syncwire.Message
+	// overflow is notified when the queue has lost a message.
+	overflow wakeup.Signal
 	// added has the new VIPs, and removals the destinations that have left the kernel.
 	added    *wakeup.Set[netip.Addr]
 	removals *wakeup.Set[syncwire.Target]
@@ -67,7 +85,7 @@ func New(director Director, channel syncwire.Channel, warn func(error)) *Correct
 	c := &Corrector{
 		director: director, channel: channel, warn: warn, tracker: newTracker(director),
 		queue: make(chan syncwire.Message, maxQueued), added: wakeup.NewSet[netip.Addr](), removals: wakeup.NewSet[syncwire.Target](),
-		destinations: map[netip.Addr]map[netstate.DestinationKey]netstate.Destination{},
+		overflow: wakeup.NewSignal(), destinations: map[netip.Addr]map[netstate.DestinationKey]netstate.Destination{},
 	}
 	for _, key := range director.VIPs() {
 		c.UpdateVIP(key.Addr)
@@ -80,6 +98,7 @@ func (c *Corrector) Handle(m syncwire.Message) {
 	select {
 	case c.queue <- m:
 	default:
+		c.overflow.Notify()
 	}
 }
 
@@ -131,14 +150,14 @@ func (c *Corrector) Run(ctx context.Context) error {
 			return nil
 		case m := <-c.queue:
 			out = c.update(func(t *tracker) { t.receive(m, time.Now()) })
+		case <-c.overflow:
+			out = c.update(func(t *tracker) { t.sweeps.everything = true })
 		case <-c.added.Signal:
 			out = c.update(func(t *tracker) { t.sweeps.programmed(c.added.Take()) })
 		case <-c.removals.Signal:
 			out = c.update(func(t *tracker) { t.removed(c.removals.Take(), time.Now()) })
 		case result := <-swept:
-			if errors.Is(result.err, syncwire.ErrTruncated) {
-				c.warn(result.err)
-			} else if result.err != nil && ctx.Err() == nil {
+			if result.err != nil && ctx.Err() == nil {
 				return result.err
 			}
 			out = c.update(func(t *tracker) { t.finishSweep(result, time.Now()) })
@@ -150,7 +169,7 @@ func (c *Corrector) Run(ctx context.Context) error {
 			return err
 		}
 		if out.sweep != nil {
-			sweeping.Go(func() { swept <- out.sweep.run(ctx, c.director, c.channel) })
+			sweeping.Go(func() { swept <- out.sweep.run(ctx, c.director, c.channel, c.warn) })
 		}
 		if out.pending && step == nil {
 			step = time.After(stepInterval)

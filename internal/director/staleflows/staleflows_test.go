@@ -1,117 +1,17 @@
 package staleflows
 
 import (
-	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
-
-	"github.com/google/go-cmp/cmp"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/syncwire"
 	wire "github.com/lvs-operator/lvs-operator/internal/director/syncwire/syncwiretest"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
-
-const (
-	vip, web, marked = "192.0.2.1", vip + ":80", vip + ":81"
-	// Server a stays, and b comes and goes.
-	a, b = "10.0.0.7", "10.0.0.8"
-)
-
-// director is a kernel with a Corrector.
-type director struct {
-	*wire.Kernel
-	t                            *testing.T
-	active, starting, sharesIPVS atomic.Bool
-	lost                         atomic.Int32
-	// drainEnd is in Unix seconds, or 0.
-	drainEnd  atomic.Int64
-	corrector *Corrector
-	stop      func() error
-}
-
-func (d *director) Programmed() bool        { return !d.starting.Load() }
-func (d *director) Decides(netip.Addr) bool { return d.active.Load() }
-func (d *director) SharesIPVS() bool        { return d.sharesIPVS.Load() }
-func (d *director) EntriesLost(netip.Addr)  { d.lost.Add(1) }
-
-func (d *director) DrainRemaining(netstate.DestinationKey) (time.Duration, bool) {
-	return time.Until(time.Unix(d.drainEnd.Load(), 0)), d.drainEnd.Load() != 0
-}
-
-func (d *director) start() {
-	ctx, cancel := context.WithCancel(d.t.Context())
-	corrector := New(d, d.Kernel, func(error) {})
-	var running sync.WaitGroup
-	var err error
-	running.Go(func() { err = corrector.Run(ctx) })
-	running.Go(func() { _ = d.Listen(ctx, func(_ netip.Addr, m syncwire.Message) { corrector.Handle(m) }) })
-	d.corrector, d.stop = corrector, func() error {
-		cancel()
-		running.Wait()
-		return err
-	}
-	synctest.Wait()
-}
-
-// has programs the VIP with the given servers.
-func (d *director) has(servers ...string) {
-	d.Program(wire.State(d.t, vip, servers...))
-	d.corrector.UpdateVIP(netip.MustParseAddr(vip))
-	synctest.Wait()
-}
-
-// syncs sends records as the director's kernel does.
-func (d *director) syncs(records ...syncwire.Record) {
-	for _, batch := range syncwire.Batches(records) {
-		_ = d.SendToPeers(syncwire.Message{Records: batch})
-		synctest.Wait()
-	}
-}
-
-func (d *director) want(when string, entries ...string) {
-	d.t.Helper()
-	synctest.Wait()
-	if diff := cmp.Diff(entries, wire.Describe(d.Entries())); diff != "" {
-		d.t.Errorf("the entries %s (-want +got):\n%s", when, diff)
-	}
-}
-
-// wantBound fails the test unless the removal of b ends all entries.
-func (d *director) wantBound() {
-	d.t.Helper()
-	d.Program(wire.State(d.t, vip, a))
-	d.want("after the server's removal")
-}
-
-// pair runs a scenario with two directors that have both servers, and have finished their first sweep.
-func pair(t *testing.T, scenario func(t *testing.T, active, standby *director)) {
-	synctest.Test(t, func(t *testing.T) {
-		var network wire.Network
-		active, standby := &director{Kernel: network.NewKernel(), t: t}, &director{Kernel: network.NewKernel(), t: t}
-		active.active.Store(true)
-		for _, d := range []*director{active, standby} {
-			d.Program(wire.State(t, vip, a, b))
-			d.start()
-			defer func() { _ = d.stop() }()
-		}
-		time.Sleep(time.Minute)
-		scenario(t, active, standby)
-	})
-}
-
-func takeOver(from, to *director) {
-	_ = from.stop()
-	to.active.Store(true)
-}
-
-func toB(client int) syncwire.Record { return wire.Established(client, web, b) }
 
 func TestLateRecordsOfARemovedServerAreDeleted(t *testing.T) {
 	pair(t, func(t *testing.T, active, standby *director) {
@@ -402,4 +302,123 @@ func TestRunEndsIfTheKernelCannotBeReached(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestNewProcessRewritesNothingWhereItForwards(t *testing.T) {
+	for _, alone := range []bool{false, true} {
+		pair(t, func(t *testing.T, active, _ *director) {
+			_ = active.stop()
+			active.alone.Store(alone)
+			active.Apply(toB(1))
+			active.FailSending(errors.New("it has sent a record"))
+			active.start()
+			time.Sleep(time.Minute)
+			if err, swept := active.stop(), active.Readings() > 1; err != nil || swept == alone {
+				t.Errorf("alone is %t: %v, and a sweep is %t", alone, err, swept)
+			}
+		})
+	}
+}
+
+func TestUDPFlowsThatArriveBeforeThePlans(t *testing.T) {
+	pair(t, func(_ *testing.T, active, standby *director) {
+		standby.has(a)
+		standby.starting.Store(true)
+		active.syncs(wire.UDP(toB(1)), wire.UDP(wire.Established(2, web, "10.0.0.9")))
+		time.Sleep(3 * time.Second)
+		standby.has(a, b)
+		standby.starting.Store(false)
+		time.Sleep(time.Second)
+		standby.want("without a sweep", "1 UDP "+b)
+		standby.wantBound()
+	})
+}
+
+func TestDrainInARackWithoutTheActiveDirector(t *testing.T) {
+	pair(t, func(_ *testing.T, neighbor, rebooted *director) {
+		neighbor.remote.Store(true)
+		rebooted.remote.Store(true)
+		neighbor.drainEnd.Store(time.Now().Add(10 * time.Minute).Unix())
+		rebooted.has(a)
+		neighbor.syncs(toB(1))
+		time.Sleep(10*time.Minute - time.Second)
+		rebooted.want("while the neighbor drains the server", "1 TCP "+b)
+		neighbor.has(a)
+		time.Sleep(3 * time.Second)
+		rebooted.want("after the drain")
+	})
+}
+
+func TestDrainOfUnknownLengthGetsTheWholeTimeout(t *testing.T) {
+	for name, takeover := range map[string]func(active, standby *director){
+		"a predecessor that does not answer": func(active, standby *director) {
+			_ = active.stop()
+			standby.has(a)
+			time.Sleep(time.Second)
+			active.syncs(toB(1))
+			takeOver(active, standby)
+		},
+		"a restart of the successor": func(active, standby *director) {
+			standby.has(a)
+			active.syncs(toB(1))
+			takeOver(active, standby)
+			_ = standby.stop()
+			standby.start()
+		},
+	} {
+		pair(t, func(_ *testing.T, active, standby *director) {
+			standby.drainTimeout.Store(int64(10 * time.Minute))
+			takeover(active, standby)
+			time.Sleep(10*time.Minute - time.Second)
+			standby.want("during the drain, after "+name, "1 TCP "+b)
+			time.Sleep(3 * time.Second)
+			standby.want("at its end, after " + name)
+		})
+	}
+}
+
+func TestPortRangeIsOneServer(t *testing.T) {
+	pair(t, func(t *testing.T, active, standby *director) {
+		withRange := func(d *director, servers ...string) {
+			text := "guard marked TCP " + marked + " through 20000\nservice marked TCP " + marked + " wrr\n"
+			for _, server := range servers {
+				text += "destination marked TCP " + marked + " " + server + ":0 DR weight 1\n"
+			}
+			var state netstate.State
+			if err := state.UnmarshalText([]byte(text)); err != nil {
+				t.Fatal(err)
+			}
+			d.Program(state)
+		}
+		withRange(active, a, b)
+		withRange(standby, a)
+		records := make([]syncwire.Record, maxServers+1)
+		for i := range records {
+			records[i] = wire.Established(i, fmt.Sprint(vip, ":", 10000+i), b)
+		}
+		active.syncs(records...)
+		time.Sleep(10 * time.Second)
+		kept := len(standby.Entries())
+		withRange(active, a)
+		time.Sleep(3 * time.Second)
+		if left := len(standby.Entries()); kept != len(records) || left > 0 || standby.Readings() > 1 {
+			t.Errorf("%d entries were kept and %d are left, after %d readings of the table", kept, left, standby.Readings())
+		}
+	})
+}
+
+func TestLostMessagesCauseASweep(t *testing.T) {
+	pair(t, func(_ *testing.T, active, standby *director) {
+		active.has(a)
+		standby.has(a)
+		time.Sleep(time.Minute)
+		standby.Apply(toB(1))
+		standby.corrector.mu.Lock()
+		for range maxQueued + 2 {
+			standby.corrector.Handle(syncwire.Message{})
+		}
+		standby.corrector.mu.Unlock()
+		time.Sleep(5 * time.Second)
+		standby.want("after the queue has overflowed")
+	})
 }

@@ -2,6 +2,7 @@ package staleflows
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"time"
 
@@ -34,16 +35,24 @@ func newSweep() sweep {
 func (s *sweep) empty() bool { return len(s.bind)+len(s.end)+len(s.vips) == 0 && !s.everything }
 
 type sweepResult struct {
-	// missing has the servers that the kernel lacks, and had entries for.
+	// missing has the servers that the kernel lacks, and had entries for. The value is true if the sweep has deleted those.
 	missing map[syncwire.Target]bool
 	err     error
 }
 
-func (s *sweep) run(ctx context.Context, director Director, channel syncwire.Channel) sweepResult {
+// run passes syncwire.ErrTruncated to warn if there were entries to delete, and does not return it.
+func (s *sweep) run(ctx context.Context, director Director, channel syncwire.Channel, warn func(error)) sweepResult {
 	result := sweepResult{missing: map[syncwire.Target]bool{}}
-	result.err = channel.ReadTable(ctx, func(entries []syncwire.Record) error {
+	director.AwaitAnnouncements(ctx)
+	err := channel.ReadTable(ctx, func(entries []syncwire.Record) error {
+		defer director.AwaitAnnouncements(ctx)
 		return channel.SendToKernel(s.corrections(director, entries, result.missing))
 	})
+	if !errors.Is(err, syncwire.ErrTruncated) {
+		result.err = err
+	} else if len(s.end) > 0 {
+		warn(err)
+	}
 	return result
 }
 
@@ -60,7 +69,10 @@ func (s *sweep) corrections(director Director, entries []syncwire.Record, missin
 		switch {
 		case !match.KnownVIP:
 		case match.Present:
-			if entry.IsOpen() && (examined || s.bind[match.Target]) {
+			// On the active director, a record could undo what a packet has changed since the read.
+			onSuspicion := examined && director.Role(entry.VIP.Addr()) != Active
+			mayBeUnbound := onSuspicion || s.bind[match.Target]
+			if entry.IsOpen() && mayBeUnbound {
 				records = append(records, resolver.Complete(entry, match, syncwire.MethodFlags(match.Method)))
 			}
 		case s.end[match.Target]:
@@ -70,7 +82,7 @@ func (s *sweep) corrections(director Director, entries []syncwire.Record, missin
 		case entry.Protocol == netstate.UDP:
 			records = append(records, entry.Deletion())
 		case len(missing) < maxServers:
-			missing[match.Target] = true
+			missing[match.Target] = false
 		}
 	}
 	return records

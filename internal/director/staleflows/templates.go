@@ -58,7 +58,8 @@ func (t *templates) observe(r syncwire.Record, match syncwire.Match, now time.Ti
 	// This record has renewed a template that was about to expire.
 	_, interrupted := t.replacing[r.Flow]
 	wrong := match.Present && have.server != maphash.Comparable(t.seed, r.Server)
-	if !interrupted && (!wrong || len(t.replacing) >= maxFlows) {
+	begins := wrong && len(t.replacing) < maxFlows
+	if !interrupted && !begins {
 		return nil
 	}
 	t.replacing[r.Flow] = received{r, now}

@@ -62,8 +62,10 @@ type tracker struct {
 	director Director
 	servers  map[syncwire.Target]*missingServer
 	// byFlow indexes the flows of all servers.
-	byFlow    map[syncwire.Flow]*missingServer
-	recent    []batch
+	byFlow map[syncwire.Flow]*missingServer
+	recent []batch
+	// early has the UDP flows that arrived before the director was programmed.
+	early     map[syncwire.Flow]received
 	templates templates
 	sweeps    sweeps
 	out       output
@@ -72,15 +74,19 @@ type tracker struct {
 func newTracker(director Director) *tracker {
 	return &tracker{
 		director: director, servers: map[syncwire.Target]*missingServer{}, byFlow: map[syncwire.Flow]*missingServer{},
-		templates: newTemplates(), sweeps: newSweeps(),
+		early: map[syncwire.Flow]received{}, templates: newTemplates(), sweeps: newSweeps(),
 	}
 }
 
 func (t *tracker) take() output {
 	out := t.out
 	t.out = output{}
-	out.pending = len(t.servers) > 0 || len(t.recent) > 0 || t.templates.pending() || t.sweeps.pending()
+	out.pending = len(t.servers)+len(t.recent)+len(t.early) > 0 || t.templates.pending() || t.sweeps.pending()
 	return out
+}
+
+func (t *tracker) isActive(target syncwire.Target) bool {
+	return t.director.Role(target.VIP.Addr()) == Active
 }
 
 func (t *tracker) correct(records ...syncwire.Record) {
@@ -94,8 +100,7 @@ func (t *tracker) note(kind syncwire.Kind, target syncwire.Record) {
 	t.out.notes[kind] = append(t.out.notes[kind], target)
 }
 
-// receive examines a message that the kernel has just applied. Until the director is programmed, the first sweep
-// stands in for that.
+// receive examines a message that the kernel has just applied.
 func (t *tracker) receive(m syncwire.Message, now time.Time) {
 	resolver, programmed := syncwire.NewResolver(t.director), t.director.Programmed()
 	for _, r := range m.Records {
@@ -103,11 +108,14 @@ func (t *tracker) receive(m syncwire.Message, now time.Time) {
 		if r.IsTemplate() {
 			t.observeTemplate(r, match, now)
 		}
-		if s := t.byFlow[r.Flow]; s != nil && (r.Replaces() || s.flows[r.Flow].Server == r.Server) {
-			t.forget(s, r.Flow)
-		}
-		if programmed && !match.Present {
+		t.supersede(r)
+		switch {
+		case match.Present:
+		case programmed:
 			t.track(received{r, now}, match, fresh, now)
+		case isUDPFlow(r) && len(t.early) < maxFlows:
+			// The first sweep finds the other entries, but it may not reach or recognize these.
+			t.early[r.Flow] = received{r, now}
 		}
 	}
 	if !programmed {
@@ -116,18 +124,25 @@ func (t *tracker) receive(m syncwire.Message, now time.Time) {
 	if len(m.Records) > 0 {
 		t.recent = append(t.recent[max(0, len(t.recent)+1-maxQueued):], batch{m.Records, now})
 	}
-	for _, r := range m.Note.Targets {
-		if match := resolver.Find(r); m.Note.Kind == syncwire.Query {
-			t.answer(match, now)
-		} else {
-			t.learn(m.Note.Kind, r, match, now)
-		}
+	t.receiveNote(m.Note, resolver, now)
+}
+
+// supersede forgets the earlier record of a flow, unless the kernel has ignored this one.
+func (t *tracker) supersede(r syncwire.Record) {
+	s := t.byFlow[r.Flow]
+	if s == nil {
+		return
+	}
+	if r.Replaces() || s.flows[r.Flow].Server == r.Server {
+		t.forget(s, r.Flow)
 	}
 }
 
+func isUDPFlow(r syncwire.Record) bool { return r.Protocol == netstate.UDP && !r.IsTemplate() }
+
 func (t *tracker) observeTemplate(r syncwire.Record, match syncwire.Match, now time.Time) {
 	// The templates of the active director are the right ones.
-	if !match.KnownVIP || !t.director.Decides(match.Target.VIP.Addr()) {
+	if !match.KnownVIP || !t.isActive(match.Target) {
 		t.correct(t.templates.observe(r, match, now)...)
 	}
 }
@@ -139,37 +154,42 @@ const fresh, replayed age = true, false
 
 // track handles a record whose server the kernel lacks.
 func (t *tracker) track(r received, match syncwire.Match, arrival age, now time.Time) {
-	vip := match.Target.VIP.Addr()
+	ofKubeProxy := t.director.SharesIPVS() && r.Mark&nft.MarkMask != nft.MarkPrefix
+	_, kept := t.kept(match.Target, now)
+	// The active director gets no record when its own client reuses a port, so it can trust only a fresh one that has
+	// replaced whatever entry there was.
+	trusted := arrival == fresh && r.Replaces()
 	switch {
-	case r.Protocol == netstate.UDP && !r.IsTemplate():
+	case isUDPFlow(r.Record):
 		// A flow has no state to lose, and the kernel would ignore its next record for as long as this entry exists.
 		t.correct(r.Deletion())
-		return
-	case t.director.SharesIPVS() && r.Mark&nft.MarkMask != nft.MarkPrefix:
-		return
+	case ofKubeProxy:
 	case !match.KnownVIP:
-		t.sweeps.awaitVIP(vip)
-		return
-	}
-	decides := t.director.Decides(vip)
-	if _, kept := t.kept(match.Target, now); decides && !kept && r.Replaces() && arrival == fresh {
+		t.sweeps.awaitVIP(match.Target.VIP.Addr())
+	case !t.isActive(match.Target):
+		t.remember(r, match, now)
+	case trusted && !kept:
 		t.correct(r.Deletion())
-		return
+	case !r.IsTemplate():
+		if s := t.server(match.Target, now); s != nil {
+			t.forgetFlows(s)
+		}
 	}
-	if decides && r.IsTemplate() {
-		return
-	}
+}
+
+// remember keeps a standby's record until the fate of its server is known.
+func (t *tracker) remember(r received, match syncwire.Match, now time.Time) {
 	s := t.server(match.Target, now)
 	if s == nil {
 		t.sweeps.everything = true
 		return
 	}
-	s.method = r.Flags & syncwire.MethodMask
-	if !decides {
-		s.confirm(gracePeriod, now)
+	if s.keepUntil.IsZero() {
+		t.assumeDrain(s, match, now)
 	}
-	// The active director gets no record when its own client reuses a port, so it can trust only a fresh one.
-	if decides || len(t.byFlow) >= maxFlows {
+	s.confirm(gracePeriod, now)
+	s.method = r.Flags & syncwire.MethodMask
+	if len(t.byFlow) >= maxFlows {
 		t.forgetFlows(s)
 	}
 	if s.flows != nil && t.byFlow[r.Flow] == nil {
@@ -192,6 +212,12 @@ func (s *missingServer) confirm(keep time.Duration, now time.Time) {
 	}
 }
 
+// assumeDrain keeps the entries of a server that has left the plan for a whole drain, unless an answer says otherwise.
+// The active director may have an earlier version, or be gone before it answers.
+func (t *tracker) assumeDrain(s *missingServer, match syncwire.Match, now time.Time) {
+	s.confirm(t.director.DrainTimeout(match.Key.Service, match.Target.Server.Addr()), now)
+}
+
 func (t *tracker) forget(s *missingServer, flow syncwire.Flow) {
 	delete(s.flows, flow)
 	delete(t.byFlow, flow)
@@ -212,47 +238,6 @@ func (t *tracker) kept(target syncwire.Target, now time.Time) (missingServer, bo
 	return missingServer{}, false
 }
 
-// answer replies to a standby's query, if this director is active.
-func (t *tracker) answer(match syncwire.Match, now time.Time) {
-	if !t.director.Decides(match.Target.VIP.Addr()) {
-		return
-	}
-	reply := match.Target.Record()
-	switch s, kept := t.kept(match.Target, now); {
-	case match.Present:
-		reply.Flags = syncwire.MethodFlags(match.Method)
-		if remaining, draining := t.director.DrainRemaining(match.Key); draining {
-			reply.Timeout = remaining + time.Second
-		}
-	case kept:
-		reply.Flags, reply.Timeout = s.method, s.keepUntil.Sub(now)+time.Second
-	default:
-		t.note(syncwire.Absent, reply)
-		return
-	}
-	t.note(syncwire.Present, reply)
-}
-
-// learn applies the active director's answer.
-func (t *tracker) learn(kind syncwire.Kind, answer syncwire.Record, match syncwire.Match, now time.Time) {
-	s := t.servers[match.Target]
-	switch {
-	case s == nil || t.director.Decides(match.Target.VIP.Addr()):
-	case kind == syncwire.Absent:
-		// Later records would be those of new connections, after the server's return.
-		if s.absent = true; t.resolve(s, match, now) {
-			delete(t.servers, match.Target)
-		}
-	case kind == syncwire.Present && answer.Timeout > 0:
-		// A standby ends a drain early only if it has no entries to lose.
-		s.method, s.flushed = answer.Flags&syncwire.MethodMask, false
-		s.confirm(answer.Timeout, now)
-	case kind == syncwire.Present:
-		s.method = answer.Flags & syncwire.MethodMask
-		s.confirm(gracePeriod, now)
-	}
-}
-
 // removed handles the removal of destinations. Their latest records may have arrived after it, although they seemed fine.
 func (t *tracker) removed(targets map[syncwire.Target]struct{}, now time.Time) {
 	resolver, vips := syncwire.NewResolver(t.director), map[netip.Addr]bool{}
@@ -261,13 +246,23 @@ func (t *tracker) removed(targets map[syncwire.Target]struct{}, now time.Time) {
 		// Only a health check brings a server back, so a service that is gone has nothing to restore.
 		match := resolver.FindTarget(target)
 		serviceStays := match.Service != netstate.Service{}
-		if !serviceStays || t.director.Decides(target.VIP.Addr()) {
+		if !serviceStays || t.isActive(target) {
 			continue
 		}
 		if s := t.server(target, now); s != nil {
 			s.flushed = true
 		}
 	}
+	for _, r := range t.latestRecords(vips) {
+		match := resolver.Find(r.Record)
+		if _, gone := targets[match.Target]; gone && !match.Present {
+			t.track(r, match, replayed, now)
+		}
+	}
+}
+
+// latestRecords returns the most recent record of each connection to some VIPs.
+func (t *tracker) latestRecords(vips map[netip.Addr]bool) map[syncwire.Flow]received {
 	latest := map[syncwire.Flow]received{}
 	for _, b := range t.recent {
 		for _, r := range b.records {
@@ -276,122 +271,5 @@ func (t *tracker) removed(targets map[syncwire.Target]struct{}, now time.Time) {
 			}
 		}
 	}
-	for _, r := range latest {
-		match := resolver.Find(r.Record)
-		// The name of a target has the first port of a range.
-		first := match.Key.Service.Port
-		named := syncwire.Target{Protocol: r.Protocol, VIP: netip.AddrPortFrom(r.VIP.Addr(), first), Server: netip.AddrPortFrom(r.Server.Addr(), first)}
-		_, exact := targets[match.Target]
-		_, inRange := targets[named]
-		if !match.Present && (exact || inRange) {
-			t.track(r, match, replayed, now)
-		}
-	}
-}
-
-// step acts on each server whose fate is known, and asks about the others.
-func (t *tracker) step(now time.Time) {
-	for len(t.recent) > 0 && now.Sub(t.recent[0].at) > recentPeriod {
-		t.recent[0], t.recent = batch{}, t.recent[1:]
-	}
-	t.correct(t.templates.due(now, maxCorrections)...)
-	if !t.director.Programmed() {
-		return
-	}
-	resolver := syncwire.NewResolver(t.director)
-	for target, s := range t.servers {
-		if t.resolve(s, resolver.FindTarget(target), now) {
-			delete(t.servers, target)
-		}
-	}
-	t.out.sweep = t.sweeps.next(now)
-}
-
-// resolve reports whether nothing is left to do for a server.
-func (t *tracker) resolve(s *missingServer, match syncwire.Match, now time.Time) bool {
-	vip := match.Target.VIP.Addr()
-	decides := t.director.Decides(vip)
-	noEntries := s.flows != nil && len(s.flows) == 0
-	switch {
-	case match.Present:
-		if s.flushed && !s.absent && !decides {
-			t.director.EntriesLost(vip)
-		}
-		s.flushed = false
-		return t.bind(s, match, decides, now)
-	case s.absent:
-		return t.end(s, match.Target)
-	case decides && noEntries:
-		return true
-	case decides:
-		t.forgetFlows(s)
-		return !now.Before(s.keepUntil) && t.end(s, match.Target)
-	case noEntries && now.Sub(s.confirmedAt) > gracePeriod:
-		return true // The active director has an earlier version, or does not receive the queries.
-	case now.Sub(s.queriedAt) >= queryInterval:
-		s.queriedAt = now
-		t.note(syncwire.Query, match.Target.Record())
-	}
-	return false
-}
-
-// bind repeats the records of a server that has arrived, and reports whether it has finished.
-func (t *tracker) bind(s *missingServer, match syncwire.Match, decides bool, now time.Time) bool {
-	if decides && len(s.flows) > 0 {
-		t.forgetFlows(s)
-	}
-	if s.flows == nil {
-		t.sweeps.bind[match.Target] = true
-	}
-	return t.each(s, func(r received) {
-		if !r.IsTemplate() {
-			r.Timeout -= now.Sub(r.at).Truncate(time.Second)
-		}
-		switch {
-		case r.Timeout <= 0:
-		case r.IsTemplate() && match.TemplateServer(r.Record) != r.Server:
-			t.observeTemplate(r.Record, match, now)
-		default:
-			t.correct(r.Record)
-		}
-	})
-}
-
-// end deletes the entries of a server, and reports whether it has finished. The kernel uses no template that lacks
-// its destination.
-func (t *tracker) end(s *missingServer, target syncwire.Target) bool {
-	if s.flows == nil {
-		t.sweeps.end[target] = true
-	}
-	return t.each(s, func(r received) {
-		if !r.IsTemplate() {
-			t.correct(r.Deletion())
-		}
-	})
-}
-
-// each consumes as many flows of a server as one step may correct, and reports whether none is left.
-func (t *tracker) each(s *missingServer, visit func(received)) bool {
-	for flow, r := range s.flows {
-		if len(t.out.corrections) >= maxCorrections {
-			return false
-		}
-		visit(r)
-		t.forget(s, flow)
-	}
-	return true
-}
-
-// finishSweep tracks the servers for which a sweep has found entries. If it has deleted them, another sweep follows,
-// because one can miss some.
-func (t *tracker) finishSweep(result sweepResult, now time.Time) {
-	t.sweeps.finish(now)
-	for target := range result.missing {
-		if s := t.server(target, now); s != nil {
-			t.forgetFlows(s)
-			if !t.director.Decides(target.VIP.Addr()) {
-				s.confirm(gracePeriod, now)
-			}
-		}
-	}
+	return latest
 }

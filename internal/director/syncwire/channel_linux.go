@@ -76,7 +76,11 @@ func (s *sockets) open(device string, port uint16, ttl int) (*net.UDPConn, error
 		loop = 1
 		datagram.SetBuffers(fd, bufferBytes)
 	}
-	err = errors.Join(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, loop), unix.BindToDevice(fd, device), bind(fd, int(port), ttl, loop))
+	err = errors.Join(
+		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, loop),
+		unix.BindToDevice(fd, device),
+		bind(fd, int(port), ttl, loop),
+	)
 	if err != nil {
 		return nil, err
 	}

@@ -74,7 +74,8 @@ func Batches(records []Record) (batches [][]Record) {
 	start, size := 0, 0
 	for i, r := range records {
 		next := recordSize(r.VIP.Addr().BitLen() / 8)
-		if size += next; size > maxSize-headerSize-noteSize {
+		size += next
+		if size > maxSize-headerSize-noteSize {
 			batches = append(batches, records[start:i])
 			start, size = i, next
 		}

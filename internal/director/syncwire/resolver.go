@@ -18,7 +18,7 @@ type Services interface {
 
 // Match is what the kernel has for a record.
 type Match struct {
-	// Target is the record's server. The template of a marked service gets the port that names the service.
+	// Target is the record's server. In a service with several ports, it has the one that names the service.
 	Target Target
 	// KnownVIP is false for the connections of other programs, and for a VIP that is not programmed yet.
 	KnownVIP bool
@@ -58,8 +58,12 @@ func (r Resolver) Find(record Record) Match {
 	if !found {
 		return Match{}
 	}
-	vip := netip.AddrPortFrom(service.Key.Addr, service.Port)
-	return r.FindTarget(Target{service.Protocol, vip, netip.AddrPortFrom(record.Server.Addr(), service.Port)})
+	return r.FindTarget(targetOf(service, record.Server.Addr()))
+}
+
+// targetOf returns a server that keeps the client's port.
+func targetOf(service netstate.ServiceKey, server netip.Addr) Target {
+	return Target{service.Protocol, netip.AddrPortFrom(service.Key.Addr, service.Port), netip.AddrPortFrom(server, service.Port)}
 }
 
 // FindTarget returns the match of a target.
@@ -70,6 +74,9 @@ func (r Resolver) FindTarget(target Target) Match {
 		p.state, p.known = r.services.State(target.VIP.Addr())
 		p.service, _ = p.state.ServiceAt(netstate.Key{Addr: target.VIP.Addr()}, target.Protocol, target.VIP.Port())
 		r.ports[at] = p
+	}
+	if p.service.Marked && target.Server.Port() == target.VIP.Port() {
+		target = targetOf(p.service, target.Server.Addr())
 	}
 	// A service that has gained or lost its mark drains in its other form.
 	other := p.service

@@ -24,8 +24,9 @@ const (
 	// readSize is what the kernel returns at most, with pages of 4 KiB.
 	readSize = 4096
 
-	// The values of IP_VS_TCP_S_ESTABLISHED, IP_VS_SCTP_S_ESTABLISHED and IP_VS_CTPL_S_ASSURED.
-	tcpEstablished, sctpEstablished, templateAssured = 1, 8, 1
+	// The values of IP_VS_TCP_S_*, IP_VS_SCTP_S_* and IP_VS_CTPL_S_* in net/ip_vs.h.
+	tcpEstablished, tcpFinWait, tcpCloseWait = 1, 4, 7
+	sctpEstablished, templateAssured         = 8, 1
 	// invalidatedPort marks a template that the kernel no longer uses (ip_vs_check_template in ip_vs_conn.c).
 	invalidatedPort = 0xffff
 )
@@ -33,9 +34,9 @@ const (
 // ErrTruncated means that the table is too large to be read in an acceptable time.
 var ErrTruncated = errors.New("the connection table is too large for this kernel to list it")
 
-// IsOpen reports whether a record of ReadTable is worth sending: it is not a TCP or SCTP connection that is being
-// opened or closed. Those carry packets or expire soon.
-func (r Record) IsOpen() bool { return r.Replaces() || r.IsTemplate() || r.Protocol == netstate.UDP }
+// IsOpen reports whether a record of ReadTable is worth sending, because it is neither a handshake nor a connection that
+// is known to have ended. With direct routing, a closed connection looks like one whose client is still downloading.
+func (r Record) IsOpen() bool { return r.State != 0 || r.IsTemplate() || r.Protocol == netstate.UDP }
 
 // ReadTable calls visit with the entries from each read of /proc/net/ip_vs_conn. They lack the method and the mark.
 // Before Linux 6.14, each entry that expires meanwhile can hide another one.
@@ -110,6 +111,10 @@ func parseEntry(line string) (r Record, ok bool) {
 		r.State = tcpEstablished
 	case established && r.Protocol == netstate.SCTP:
 		r.State = sctpEstablished
+	case c[state] == "FIN_WAIT":
+		r.Flags, r.State = Inactive, tcpFinWait
+	case c[state] == "CLOSE_WAIT":
+		r.Flags, r.State = Inactive, tcpCloseWait
 	default:
 		r.Flags = Inactive
 	}

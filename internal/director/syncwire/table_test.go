@@ -17,7 +17,9 @@ import (
 const (
 	established = "TCP C6336401 0400 C0000201 0050 0A000007 1F90 ESTABLISHED     899\n"
 	table       = "Pro FromIP   FPrt ToIP     TPrt DestIP   DPrt State       Expires PEName PEData\n" + established +
-		"TCP C6336401 0400 C0000201 0050 0A000007 1F90 FIN_WAIT          0\n" +
+		"TCP C6336401 0400 C0000201 0050 0A000007 1F90 SYN_RECV          0\n" +
+		"TCP C6336401 0400 C0000201 0050 0A000007 1F90 FIN_WAIT        119\n" +
+		"TCP C6336401 0400 C0000201 0050 0A000007 1F90 CLOSE_WAIT       59\n" +
 		"SCTP C6336401 0400 C0000201 0050 0A000007 1F90 ESTABLISHED      60\n" +
 		"UDP 2001:0db8:0000:0000:0000:0000:0000:0009 0400 2001:0db8:0000:0000:0000:0000:0000:0001 0035 fd00:0000:0000:0000:0000:0000:0000:0007 0035 UDP 300\n" +
 		"IP  C6336400 0000 4C010203 0000 0A000007 0000 ASSURED          17\n" +
@@ -44,6 +46,8 @@ func TestReadTable(t *testing.T) {
 	want := []Record{
 		with(connection4, 0, 1, 899),
 		with(connection4, Inactive, 0, 1),
+		with(connection4, Inactive, 4, 119),
+		with(connection4, Inactive, 7, 59),
 		with(record(netstate.SCTP, "198.51.100.1:1024", "192.0.2.1:80", "10.0.0.7:8080"), 0, 8, 60),
 		with(connection6, Inactive, 0, 300),
 		with(record(0, "198.51.100.0:0", "76.1.2.3:0", "10.0.0.7:0"), Template|Inactive, 1, 17),
@@ -54,7 +58,7 @@ func TestReadTable(t *testing.T) {
 		t.Errorf("error %v; (-want +got):\n%s", err, diff)
 	}
 	for i, r := range got {
-		if closing := i == 1; r.IsOpen() == closing {
+		if handshake := i == 1; r.IsOpen() == handshake {
 			t.Errorf("IsOpen() = %t for %+v", r.IsOpen(), r)
 		}
 	}

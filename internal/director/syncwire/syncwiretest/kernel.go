@@ -156,7 +156,8 @@ func (k *Kernel) Entries() (records []syncwire.Record) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, e := range k.entries {
-		if e.Timeout = time.Until(e.expires); e.Timeout > 0 {
+		e.Timeout = time.Until(e.expires)
+		if e.Timeout > 0 {
 			records = append(records, e.Record)
 		}
 	}
@@ -256,6 +257,8 @@ func (k *Kernel) ReadTable(ctx context.Context, visit func([]syncwire.Record) er
 		}
 		if r.Replaces() {
 			state = "ESTABLISHED"
+		} else if r == Closing(r) {
+			state = "FIN_WAIT"
 		}
 		fmt.Fprintf(&text, "%-3s %s %s %s %-11s %7d\n", protocol, column(r.Client), column(r.VIP), column(r.Server), state, r.Timeout/time.Second)
 	}
