@@ -302,6 +302,11 @@ bench-http: ## Compare the cost per HTTP request with the same load balancers, u
 bench-connections: ## Measure memory, sync, a takeover, a scrape and a pod change with 100,000 and 1,000,000 connections.
 	$(RIG) -timeout 60m -v -run TestManyConnections ./test/rig -args -all -virtual-time -entries 1000000
 
+.PHONY: bench-transfer
+bench-transfer: ## Measure the transfer of connections to a director that returns, and compare a rolling reboot with keepalived's.
+	LVS_KERNEL=6.1 $(RIG) -timeout $(VIRTUAL_TIMEOUT) -v -run 'TestRollingReboot|TestTransferCost' ./test/rig -args -all -virtual-time -transfer-entries 10000,50000
+	LVS_KERNEL=new $(RIG) -timeout $(VIRTUAL_TIMEOUT) -v -run TestTransferCost ./test/rig -args -all -virtual-time -transfer-entries 500000
+
 .PHONY: bench-takeover-native
 bench-takeover-native: BASELINE ?= $(if $(findstring Versions,$(RUN)),$(ROLLBACK_TO))
 bench-takeover-native: ## Time takeovers beside keepalived's, without emulation (45 minutes). CUTS=20 shortens that. RUN=Settings, Conditions, ManyVIPs or False selects a table; Versions compares with BASELINE, or else the last release.

@@ -55,7 +55,7 @@ func entriesOf(t *testing.T, ns *netlab.NS, channel syncwire.Channel) (entries [
 func TestSyncRecordContract(t *testing.T) {
 	for name, addresses := range map[string][3]string{"IPv4": {vip4, "10.0.0.7", "10.0.0.8"}, "IPv6": {vip6, "fd00::7", "fd00::8"}} {
 		t.Run(name, func(t *testing.T) {
-			ns := netlab.NewNetwork(t).Host(director4+"/24", director6+"/64")
+			ns := netlab.NewNetwork(t).Host(director4+"/24", other6+"/64")
 			k := open(t, ns)
 			prepare(t, k, guarded)
 			channel, _ := openChannel(t, ns, k, other4)
