@@ -26,10 +26,13 @@ func newHistory(log *slog.Logger, changed func()) *history {
 	return &history{log: log, changed: changed, sessions: map[netip.Addr]*bgp.Session{}}
 }
 
+// add keeps the history of a neighbor whose settings have changed.
 func (h *history) add(addr netip.Addr) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.sessions[addr] = &bgp.Session{Since: time.Now()}
+	if h.sessions[addr] == nil {
+		h.sessions[addr] = &bgp.Session{Since: time.Now()}
+	}
 }
 
 func (h *history) remove(addr netip.Addr) {

@@ -33,26 +33,37 @@ var afis = map[bgp.Families]api.Family_Afi{bgp.IPv4: api.Family_AFI_IP, bgp.IPv6
 // sessions stay up. While another program has the ports of BFD, sessions run without it; each call
 // tests them again.
 func (s *Speaker) SetNeighbors(ctx context.Context, desired []bgp.Neighbor) error {
-	var errs []error
-	for addr := range s.neighbors {
-		if !slices.ContainsFunc(desired, func(n bgp.Neighbor) bool { return n.Address == addr }) {
-			errs = append(errs, s.server.DeletePeer(ctx, &api.DeletePeerRequest{Address: addr.String()}))
-			delete(s.neighbors, addr)
+	desired = s.withAvailableBFD(desired)
+	var ending []netip.Addr
+	for addr, current := range s.neighbors {
+		i := slices.IndexFunc(desired, func(n bgp.Neighbor) bool { return n.Address == addr })
+		if i < 0 {
 			s.history.remove(addr)
 		}
-	}
-	errs = append(errs, s.updateExport(ctx, desired))
-	s.withoutBFD = map[netip.Addr]bool{}
-	for _, n := range desired {
-		s.ownsBFD = s.ownsBFD || n.BFDInterval > 0 && bfdPortsFree()
-		if n.BFDInterval > 0 && !s.ownsBFD {
-			n.BFDInterval, s.withoutBFD[n.Address] = 0, true
+		if i < 0 || needsNewSession(current, desired[i]) {
+			ending = append(ending, addr)
 		}
+	}
+	errs := []error{s.remove(ctx, ending), s.updateExport(ctx, desired)}
+	for _, n := range desired {
 		if err := s.setNeighbor(ctx, n); err != nil {
 			errs = append(errs, fmt.Errorf("configuring BGP peer %s: %w", n.Name, err))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// withAvailableBFD returns the neighbors without BFD while its ports are taken, and records them in withoutBFD.
+func (s *Speaker) withAvailableBFD(neighbors []bgp.Neighbor) []bgp.Neighbor {
+	neighbors = slices.Clone(neighbors)
+	s.withoutBFD = map[netip.Addr]bool{}
+	for i, n := range neighbors {
+		s.ownsBFD = s.ownsBFD || n.BFDInterval > 0 && bfdPortsFree()
+		if n.BFDInterval > 0 && !s.ownsBFD {
+			neighbors[i].BFDInterval, s.withoutBFD[n.Address] = 0, true
+		}
+	}
+	return neighbors
 }
 
 func (s *Speaker) setNeighbor(ctx context.Context, n bgp.Neighbor) (err error) {
@@ -135,7 +146,7 @@ func (s *Speaker) Sessions(ctx context.Context) (map[netip.Addr]bgp.Session, err
 		case s.withoutBFD[addr]:
 			session.BFD = bgp.BFDPortTaken
 		case n.BFDInterval == 0:
-		case state.GetBfdState().GetSessionState() == api.BfdSessionState_BFD_SESSION_STATE_UP:
+		case bfdIsUp(peer):
 			session.BFD = bgp.BFDUp
 		default:
 			session.BFD = bgp.BFDDown

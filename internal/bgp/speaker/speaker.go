@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -63,6 +64,9 @@ func Start(ctx context.Context, id bgp.Identity, log *slog.Logger, changed func(
 // Close ends all sessions with a notification, so that routers remove the routes at once.
 func (s *Speaker) Close() {
 	s.stopWatch()
+	if err := s.remove(context.Background(), slices.Collect(maps.Keys(s.neighbors))); err != nil {
+		s.history.log.Warn("Failed to end the BGP sessions in order", "error", err)
+	}
 	s.server.Stop()
 }
 
