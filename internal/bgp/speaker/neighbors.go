@@ -58,8 +58,11 @@ func (s *Speaker) withAvailableBFD(neighbors []bgp.Neighbor) []bgp.Neighbor {
 	neighbors = slices.Clone(neighbors)
 	s.withoutBFD = map[netip.Addr]bool{}
 	for i, n := range neighbors {
-		s.ownsBFD = s.ownsBFD || n.BFDInterval > 0 && bfdPortsFree()
-		if n.BFDInterval > 0 && !s.ownsBFD {
+		if n.BFDInterval == 0 {
+			continue
+		}
+		s.ownsBFD = s.ownsBFD || bfdPortsFree()
+		if !s.ownsBFD {
 			neighbors[i].BFDInterval, s.withoutBFD[n.Address] = 0, true
 		}
 	}
