@@ -31,7 +31,7 @@ func TestTransferOfEachKind(t *testing.T) {
 	type spec = v1alpha1.VirtualServerSpec
 	p := newNATPair(t)
 	onlyFirst := func(s *spec) { s.HealthChecks, s.RealServers = nil, s.RealServers[:1] }
-	ranged := func(s *spec) { s.Ports[0].EndPort = 81 }
+	ranged := func(s *spec) { s.Ports[0].EndPort, s.HealthChecks = 81, nil }
 	persistent := func(s *spec) { s.Persistence = &v1alpha1.Persistence{Timeout: seconds(600)} }
 	// Without their entries, the clients of these would move to rs2.
 	remembering := []*v1alpha1.VirtualServer{
