@@ -65,6 +65,9 @@ func (d *Daemon) Start(t *testing.T) {
 	env = append(env, d.Env...)
 	command := slices.Concat(env, d.command(d.pod), []string{fmt.Sprintf("--metrics-bind-address=:%d", d.metricsPort)}, d.Flags)
 	command[len(env)] = cmp.Or(d.Program, command[len(env)])
+	if d == d.node.Director {
+		command = append(d.node.withBootID(t), command...)
+	}
 	var err error
 	d.process, err = network.Start(d.node.Name, d.node.Name+"-"+d.component, command...)
 	Must(t, err)

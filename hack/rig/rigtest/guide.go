@@ -1,11 +1,13 @@
 package rigtest
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"sigs.k8s.io/yaml"
 
@@ -39,12 +41,35 @@ func GuideSection(t *testing.T, heading string) (settings *v1alpha1.BGP, bird st
 	return bgpValues(t, file), CodeBlock(t, file, "bird")
 }
 
-// FollowGuide runs a guide's block "sh NAME" as the administrator. It needs Options.Kubectl. The low priority
-// stands for another computer.
+// FollowGuide runs a guide's block "sh NAME" as the administrator. It needs Options.Kubectl.
 func FollowGuide(t *testing.T, file, name, variables string) {
 	t.Helper()
-	const script = "set -e; cd /run; renice -n 19 -p $$; export HOME=/run PATH=$PATH:%s KUBECONFIG=%s %s\n%s"
-	Sh(t, "", fmt.Sprintf(script, network.BinDir, network.Kubeconfig("admin"), variables, CodeBlock(t, file, "sh "+name)))
+	StartGuide(t, file, name, variables)()
+}
+
+// guideTimeout exceeds the timeouts in the guides' own commands.
+const guideTimeout = 10 * time.Minute
+
+// StartGuide is FollowGuide in the background. Its result waits for the block, and returns the output.
+func StartGuide(t *testing.T, file, name, variables string) (wait func() string) {
+	t.Helper()
+	// The low priority stands for another computer.
+	const format = "set -e; cd /run; renice -n 19 -p $$ >/dev/null; export HOME=/run PATH=$PATH:%s KUBECONFIG=%s %s\n%s"
+	script := fmt.Sprintf(format, network.BinDir, network.Kubeconfig("admin"), variables, CodeBlock(t, file, "sh "+name))
+	var output string
+	done := make(chan error, 1)
+	go func() {
+		ctx, cancel := context.WithTimeout(t.Context(), guideTimeout)
+		defer cancel()
+		var err error
+		output, err = network.Run(ctx, "", "", "sh", "-c", script)
+		done <- err
+	}()
+	return func() string {
+		t.Helper()
+		Must(t, <-done)
+		return output
+	}
 }
 
 // GuideBGP returns the BGP settings of the chart values in the same page.

@@ -3,6 +3,7 @@ package rigtest
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/uuid"
 
 	"github.com/lvs-operator/lvs-operator/hack/rig/memipvs"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
@@ -80,6 +82,18 @@ func (n *Node) Boot(t *testing.T) {
 	Must(t, network.Add(context.Background(), n.Host))
 	_, err := network.Run(context.Background(), n.Name, conntrackRules, "nft", "-f", "-")
 	Must(t, err)
+}
+
+// withBootID returns the prefix of a command that sees an ID of the node's current boot, instead of the shared
+// kernel's. The mount is private, because network.Start gives each program its own mount namespace.
+func (n *Node) withBootID(t *testing.T) []string {
+	t.Helper()
+	// A power cut deletes the file.
+	file := filepath.Join(network.StateDir(n.Name), "boot_id")
+	if _, err := os.Stat(file); err != nil {
+		Must(t, os.WriteFile(file, []byte(uuid.NewUUID()+"\n"), 0o444))
+	}
+	return []string{"sh", "-c", `mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"`, file}
 }
 
 func (n *Node) daemons() []*Daemon { return []*Daemon{n.Director, n.Agent, n.Manager} }
