@@ -1,5 +1,5 @@
 // Package lifecycle evaluates the traffic of test/robustness/lifecycle, which takes a cluster through ordinary events.
-// Start with History.Violations.
+// History.Violations evaluates new connections and datagrams, and Endings.Evaluate the connections that stay open.
 package lifecycle
 
 import (
