@@ -38,6 +38,24 @@ var events = map[string]func(*site){
 	"delete-generated":   (*site).deleteGenerated,
 	"restore-backup":     (*site).restoreBackup,
 	"restore-etcd":       (*site).restoreEtcd,
+
+	"rolling-update":        (*site).updateOperator,
+	"rolling-reboot":        (*site).rebootDirectors,
+	"fail-check":            func(s *site) { s.failChecks(false) },
+	"fail-check-and-reboot": func(s *site) { s.failChecks(true) },
+	"disable-server":        func(s *site) { s.drainServers(disableServer) },
+	"remove-server":         func(s *site) { s.drainServers(removeServer) },
+}
+
+// firstEvents give the pool a past, and then show what it has left behind.
+func firstEvents(seed uint64) []string {
+	removals := []string{"remove-server", "disable-server", "fail-check-and-reboot"}
+	return []string{"rolling-update", "fail-check", "rolling-reboot", removals[seed%3]}
+}
+
+// pickService returns a random Service of those that all clients use.
+func (s *site) pickService() *service {
+	return pick(s, slices.DeleteFunc(slices.Clone(s.services), func(v *service) bool { return v.persistent }))
 }
 
 // besides returns a random other machine, if there is one.
@@ -49,9 +67,11 @@ func (s *site) besides(m *machine) *machine {
 }
 
 // move replaces a pod as a rolling update does. No TCP connection may fail.
-func (s *site) move(p *pod) {
+func (s *site) move(p *pod) { s.moveTo(p, s.besides(p.machine)) }
+
+func (s *site) moveTo(p *pod, m *machine) {
 	defer s.traffic.allow(p.service.name, "udp")(editBound)
-	s.add(p.service, s.besides(p.machine))
+	s.add(p.service, m)
 	time.Sleep(time.Second)
 	s.terminate(p)
 }
@@ -63,7 +83,7 @@ func (s *site) movePods() {
 }
 
 func (s *site) failPod() {
-	p := pick(s, s.podsOf(pick(s, s.services)))
+	p := pick(s, s.podsOf(s.pickService()))
 	endAfter := s.traffic.allow(p.service.name, "")
 	s.kill(p)
 	time.Sleep(3 * time.Second)
@@ -95,13 +115,13 @@ func (s *site) addStranger(after *pod) {
 
 // relabelPod takes a running pod out of its Service. Its open TCP connections may continue.
 func (s *site) relabelPod() {
-	v := pick(s, s.services)
+	v := s.pickService()
 	p := pick(s, s.podsOf(v))
 	endAfter := s.traffic.allow(v.name, "")
+	s.mayEnd(p.name)
 	s.Patch(s.t, p.object, `{"metadata":{"labels":{"app":"other"}}}`)
 	s.logf("%s on %s leaves its Service", p.name, p.machine)
 	p.service = nil
-	s.ended[p.name] = true
 	s.add(v, s.besides(p.machine))
 	endAfter(podBound)
 	time.Sleep(podBound)
@@ -109,7 +129,7 @@ func (s *site) relabelPod() {
 }
 
 func (s *site) moveWithoutAgent() {
-	p := pick(s, s.podsOf(pick(s, s.services)))
+	p := pick(s, s.podsOf(s.pickService()))
 	defer s.traffic.allow(p.service.name, "")(podBound)
 	p.machine.Agent.Kill(s.t)
 	s.move(p)
@@ -118,7 +138,7 @@ func (s *site) moveWithoutAgent() {
 }
 
 func (s *site) scaleToZero() {
-	v := pick(s, s.services)
+	v := s.pickService()
 	defer s.traffic.allow(v.name, "")(podBound)
 	for _, p := range s.podsOf(v) {
 		s.terminate(p)
@@ -133,7 +153,7 @@ func (s *site) scaleToZero() {
 }
 
 func (s *site) changeScheduler() {
-	v := pick(s, s.services)
+	v := s.pickService()
 	for _, value := range []string{`"scheduler: mh"`, "null"} {
 		endAfter := s.traffic.allow(v.name, "udp")
 		s.Patch(s.t, v.object(), fmt.Sprintf(`{"metadata":{"annotations":{%q:%s}}}`, v1alpha1.AnnotationBalancing, value))

@@ -18,6 +18,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 	"github.com/lvs-operator/lvs-operator/hack/rig/objects"
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
+	"github.com/lvs-operator/lvs-operator/hack/robustness/lifecycle"
 )
 
 // machine is a place in the rack. Its addresses stay when its node is replaced.
@@ -61,6 +62,9 @@ func (s *site) routes(m *machine, family int) (commands []string) {
 	}
 	if !s.sourceRoutes {
 		return append(commands, m.original.Setup[family])
+	}
+	if len(m.original.Back) > 0 {
+		commands = append(commands, s.natRules(family)...)
 	}
 	own := netip.MustParsePrefix(m.original.Addresses[family])
 	return append(commands,
@@ -119,6 +123,7 @@ func (s *site) finishBoot(m *machine) {
 
 func (s *site) powerOff(m *machine) {
 	s.logf("%s loses power", m)
+	s.mayEndWith(m)
 	s.must(network.Cut(s.t.Context(), m.Name, network.All))
 	s.traffic.disconnect(m.original.Name)
 	s.traffic.disconnect(m.client.name)
@@ -127,7 +132,20 @@ func (s *site) powerOff(m *machine) {
 		s.kill(p)
 	}
 	m.PowerOff(s.t)
-	s.ended[m.Name] = true
+}
+
+// mayEndWith exempts the connections that cannot survive the loss of a machine.
+func (s *site) mayEndWith(m *machine) {
+	s.mayEnd(m.Name)
+	for _, p := range append(s.podsOn(m), m.client) {
+		s.mayEnd(p.name)
+	}
+	switch now := s.traffic.now(); {
+	case s.oneNode:
+		s.mayEndAll()
+	case m.isDirector():
+		s.expectEnding(lifecycle.Ending{OpenedAfter: now - syncBound, From: now})
+	}
 }
 
 func (s *site) powerOn(m *machine) {

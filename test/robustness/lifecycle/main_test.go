@@ -34,10 +34,11 @@ func TestMain(m *testing.M) {
 
 func TestLifecycle(t *testing.T) {
 	checkSelection(t, events)
-	s := newSite(t, *seed, layout{oneNode: *seed%5 == 0, sourceRoutes: *seed%2 == 1})
-	for name := range schedule(s, events) {
+	s := newSite(t, *seed, layoutOf(*seed))
+	for name := range schedule(s, events, firstEvents(*seed)...) {
 		s.perform(name)
 	}
+	s.checkRemainingConnections()
 	s.printLogs()
 	if *compare {
 		s.compareWithFreshStart()
@@ -57,7 +58,8 @@ func checkSelection[T any](t *testing.T, known map[string]T) {
 }
 
 // schedule returns the selected events, or else all known ones in random order until the time is over.
-func schedule[T any](s *site, known map[string]T) iter.Seq[string] {
+// The first round begins with the given events.
+func schedule[T any](s *site, known map[string]T, first ...string) iter.Seq[string] {
 	if *selected != "" {
 		return slices.Values(selectedEvents())
 	}
@@ -66,6 +68,9 @@ func schedule[T any](s *site, known map[string]T) iter.Seq[string] {
 		for i := 0; s.traffic.now() < *length; i++ {
 			if i%len(names) == 0 {
 				s.random.Shuffle(len(names), reflect.Swapper(names))
+			}
+			if i == 0 {
+				names = slices.Concat(first, slices.DeleteFunc(names, func(name string) bool { return slices.Contains(first, name) }))
 			}
 			if !yield(names[i%len(names)]) {
 				return
@@ -81,23 +86,22 @@ func (s *site) printLogs() {
 }
 
 func (s *site) expectReady(event string) {
-	for deadline := time.Now().Add(statusBound); s.ready() != nil && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(statusBound); s.allReady() != nil && time.Now().Before(deadline); {
 		time.Sleep(time.Second)
 	}
-	if err := s.ready(); err != nil {
+	if err := s.allReady(); err != nil {
 		s.t.Errorf("after %s: %v", event, err)
 	}
 }
 
 // perform runs one event, and checks the invariants.
 func (s *site) perform(name string) {
-	idle := s.openIdleConnections()
-	s.wait(syncTime)
+	s.openConnections()
 	s.logf("%s at %s", name, time.Now().Format("15:04:05.0"))
 	events[name](s)
 	s.awaitBounds()
 	s.expectReady(name)
-	for _, problem := range slices.Concat(s.checkIdle(idle), s.traffic.takeViolations(), s.removeStrangers()) {
+	for _, problem := range slices.Concat(s.checkConnections(), s.traffic.takeViolations(), s.removeStrangers()) {
 		s.t.Errorf("%s: %s", name, problem)
 	}
 }

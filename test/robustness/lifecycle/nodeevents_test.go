@@ -15,8 +15,20 @@ import (
 // downtime is how long a machine is off.
 const downtime = 8 * time.Second
 
-// loseNode cuts the power of a machine. A Service without a pod elsewhere may fail until the result is called.
+// loseNode is cutPower whose result also waits until a director has warmed up.
 func (s *site) loseNode(m *machine) (started func()) {
+	booted := s.cutPower(m)
+	return func() {
+		booted()
+		if m.isDirector() && !s.oneNode {
+			s.wait(nodeStartBound)
+			s.awaitSynced()
+		}
+	}
+}
+
+// cutPower turns a machine off for the downtime. A Service without a pod elsewhere may fail until the result is called.
+func (s *site) cutPower(m *machine) (started func()) {
 	s.traffic.allow("", "")(nodeLossBound)
 	var outages []func(time.Duration)
 	for _, v := range s.services {
@@ -32,15 +44,12 @@ func (s *site) loseNode(m *machine) (started func()) {
 		for _, endAfter := range outages {
 			endAfter(nodeStartBound)
 		}
-		if m.isDirector() && !s.oneNode {
-			s.wait(nodeStartBound)
-			s.awaitSynced()
-		}
 	}
 }
 
-func (s *site) rebootNode() {
-	m := pick(s, s.machines)
+func (s *site) rebootNode() { s.rebootMachine(pick(s, s.machines)) }
+
+func (s *site) rebootMachine(m *machine) {
 	started := s.loseNode(m)
 	s.powerOn(m)
 	started()

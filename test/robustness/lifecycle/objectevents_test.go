@@ -16,7 +16,7 @@ import (
 // restorePool undoes the deletion of the pool within its grace period. Nothing may fail.
 func (s *site) restorePool() {
 	pool := objects.Pool()
-	allowServices(&pool.Spec)
+	s.configurePool(&pool.Spec)
 	s.delete(pool)
 	time.Sleep(22 * time.Second)
 	s.must(s.API.Create(s.t.Context(), pool))
@@ -28,9 +28,6 @@ func (s *site) deleteAll(kinds ...client.Object) {
 	for _, kind := range kinds {
 		s.must(s.API.DeleteAllOf(s.t.Context(), kind, client.InNamespace(metav1.NamespaceDefault)))
 	}
-	for _, v := range s.services {
-		s.mayEndConnections(v)
-	}
 }
 
 // deleteGenerated deletes all objects of a kind that the operator writes.
@@ -38,13 +35,22 @@ func (s *site) deleteGenerated() {
 	defer s.traffic.allow("", "")(objectBound)
 	kind := pick(s, []client.Object{&v1alpha1.VirtualServer{}, &v1alpha1.AddressClaim{}, &v1alpha1.RealServerNode{}, &v1alpha1.Director{}})
 	s.logf("deleting each %T", kind)
-	s.deleteAll(kind)
+	if _, ofServices := kind.(*v1alpha1.VirtualServer); !ofServices {
+		s.mayEndAll()
+		s.deleteAll(kind)
+		return
+	}
+	for _, v := range s.services {
+		s.mayEndConnections(v)
+	}
+	s.must(s.API.DeleteAllOf(s.t.Context(), kind, client.InNamespace(metav1.NamespaceDefault), client.HasLabels{v1alpha1.LabelService}))
 }
 
 // restoreBackup loses the pool and the Services for longer than any grace period.
 func (s *site) restoreBackup() {
 	s.followGuide("backup", "")
 	endAfter := s.traffic.allow("", "")
+	s.mayEndAll()
 	for _, v := range s.services {
 		s.delete(v.object())
 	}

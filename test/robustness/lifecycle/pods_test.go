@@ -82,11 +82,11 @@ func (s *site) kill(p *pod) {
 	if p.stop == nil {
 		return
 	}
+	s.mayEnd(p.name)
 	rigtest.Sh(s.t, p.name, "ip link delete eth0")
 	p.stop()
 	p.stop = nil
 	s.must(network.PowerOff(s.t.Context(), p.name))
-	s.ended[p.name] = true
 }
 
 // newPod describes an unready pod with an unused address.

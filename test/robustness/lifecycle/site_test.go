@@ -4,8 +4,10 @@ package lifecycle
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"testing"
 	"time"
@@ -25,10 +27,38 @@ import (
 type layout struct {
 	// oneNode replaces two directors and two workers.
 	oneNode bool
+	// threeDirectors makes the first worker a director.
+	threeDirectors bool
+	// bgp lets the router learn all VIPs from the directors.
+	bgp bool
 	// sourceRoutes leaves the nodes no route to outside clients but that of "Nodes with two networks".
 	sourceRoutes bool
 	// overlay replaces routed pods with a bridge on each node, and VXLAN.
 	overlay bool
+}
+
+func layoutOf(seed uint64) layout {
+	if seed%5 == 0 {
+		return layout{oneNode: true, sourceRoutes: seed%2 == 1}
+	}
+	return layout{threeDirectors: seed%4 >= 2, bgp: seed%3 == 0, sourceRoutes: seed%2 == 1}
+}
+
+// nodes returns the hosts of TestLifecycle. Directors are also on the network of the NAT servers.
+func (l layout) nodes() []network.Host {
+	director := func(n int) network.Host {
+		host := network.Director(n)
+		host.Back = network.BackAddresses(20 + n)
+		return host
+	}
+	switch {
+	case l.oneNode:
+		return []network.Host{director(1)}
+	case l.threeDirectors:
+		return []network.Host{director(1), director(2), director(3), network.Worker(1)}
+	default:
+		return []network.Host{director(1), director(2), network.Worker(1), network.Worker(2)}
+	}
 }
 
 // site does the work of kubelets, the network plugin and Kubernetes' controllers. Only the test's goroutine uses it.
@@ -45,8 +75,14 @@ type site struct {
 	pods []*pod
 	// serial makes names and addresses unique.
 	serial int
-	// ended has the hosts whose idle connections the current event may end.
+	// ended has the hosts whose connections the current event of TestEgress may end.
 	ended map[string]bool
+	// connections are those of TestLifecycle.
+	connections *connections
+	// checked has the listeners of the external hosts that pass their health checks.
+	checked map[string][]net.Listener
+	// configurePool changes the default pool to that of the site.
+	configurePool func(*v1alpha1.DirectorPoolSpec)
 	// serve starts the server in a Service's pod. prepare runs when a node has booted, before the operator's programs.
 	serve   func(context.Context, *pod) error
 	prepare func(*machine)
@@ -61,6 +97,8 @@ type service struct {
 	// twinVIP is empty without a twin.
 	twinVIP  string
 	keepsUDP bool
+	// persistent selects session affinity.
+	persistent bool
 }
 
 func (v *service) twinName() string { return v.name + "-twin" }
@@ -76,37 +114,62 @@ func allowServices(spec *v1alpha1.DirectorPoolSpec) {
 func newEmptySite(t *testing.T, seed uint64, l layout, changes ...func(*v1alpha1.DirectorPoolSpec)) *site {
 	// More threads would only add wake-ups, which are expensive to emulate.
 	t.Setenv("GOMAXPROCS", "1")
+	configurePool := func(spec *v1alpha1.DirectorPoolSpec) {
+		for _, change := range changes {
+			change(spec)
+		}
+		allowServices(spec)
+	}
 	s := &site{
-		Rig: rigtest.NewEmpty(t, append(changes, allowServices)...), layout: l, t: t,
+		Rig: rigtest.NewEmpty(t, configurePool), layout: l, t: t, configurePool: configurePool, checked: map[string][]net.Listener{},
 		random: rand.New(rand.NewPCG(seed, 0)), traffic: newTraffic(t), ended: map[string]bool{}, prepare: func(*machine) {},
 	}
+	s.connections = newConnections(s.traffic.now)
 	s.SeparateManagement = l.sourceRoutes
 	return s
 }
 
 func newSite(t *testing.T, seed uint64, l layout) *site {
-	s := newEmptySite(t, seed, l)
-	s.serve = func(ctx context.Context, p *pod) error { return s.traffic.serve(ctx, p.name, p.service.name) }
-	s.services = []*service{{name: "logs", replicas: 1, families: dualStack}, {name: "web", replicas: 3, families: dualStack}}
-	if l.oneNode {
-		s.addMachines(network.Director(1))
-	} else {
-		s.addMachines(network.Director(1), network.Director(2), network.Worker(1), network.Worker(2))
+	s := newEmptySite(t, seed, l, l.allowExternal, func(spec *v1alpha1.DirectorPoolSpec) {
+		if l.bgp {
+			spec.BGP = rigtest.GuideBGP(t)
+		}
+	})
+	s.serve = func(ctx context.Context, p *pod) error { return s.serveAndCapture(ctx, p.name, p.service.name) }
+	s.services = []*service{
+		{name: "logs", replicas: 1, families: dualStack},
+		{name: "web", replicas: 3, families: dualStack},
+		{name: "shop", replicas: 2, families: dualStack, persistent: true},
 	}
+	if l.bgp {
+		s.startRouter()
+	}
+	s.addMachines(l.nodes()...)
+	s.addExternalServices()
+	s.addPersistentClients()
 	for _, service := range s.services {
 		s.must(s.API.Create(t.Context(), service.object()))
 		s.scale(service)
 	}
-	rigtest.Eventually(t, 3*time.Minute, s.ready)
+	rigtest.Eventually(t, 3*time.Minute, s.allReady)
 	if !l.oneNode {
 		s.AwaitCandidates(t)
 		s.awaitSynced()
+		s.awaitRoutes()
 	}
 	s.traffic.connect("outside", network.Far)
 	s.traffic.start(s.services)
-	s.logf("the site is %+v, with the Services %v and %v", l, *s.services[0], *s.services[1])
+	s.logf("the site is %+v, with the Services %v, %v and %v", l, *s.services[0], *s.services[1], *s.services[2])
 	return s
 }
+
+func (s *site) serveAndCapture(ctx context.Context, host, service string) error {
+	return errors.Join(s.traffic.serve(ctx, host, service), s.connections.capture.start(ctx, host))
+}
+
+func (s *site) allReady() error { return errors.Join(s.ready(), s.externalReady()) }
+
+func (s *site) manager() *rigtest.Daemon { return s.machines[len(s.machines)-1].Manager }
 
 func (s *site) must(err error) {
 	s.t.Helper()
@@ -126,7 +189,7 @@ func (s *site) next() int {
 // wait sleeps, and then restarts a manager that has lost its Lease. No other exit is expected.
 func (s *site) wait(d time.Duration) {
 	time.Sleep(d)
-	s.machines[len(s.machines)-1].Manager.RestartIfLogged(s.t, "leader election lost")
+	s.manager().RestartIfLogged(s.t, "leader election lost")
 }
 
 // awaitBounds returns when each flow has had to succeed.
@@ -136,12 +199,17 @@ func (s *site) awaitBounds() {
 
 func (v *service) object() *corev1.Service {
 	target := intstr.FromInt32(podPort)
+	affinity := corev1.ServiceAffinityNone
+	if v.persistent {
+		affinity = corev1.ServiceAffinityClientIP
+	}
 	return &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: v.name},
 		Spec: corev1.ServiceSpec{
-			Type:           corev1.ServiceTypeLoadBalancer,
-			IPFamilyPolicy: new(corev1.IPFamilyPolicyRequireDualStack),
-			Selector:       map[string]string{"app": v.name},
+			Type:            corev1.ServiceTypeLoadBalancer,
+			IPFamilyPolicy:  new(corev1.IPFamilyPolicyRequireDualStack),
+			SessionAffinity: affinity,
+			Selector:        map[string]string{"app": v.name},
 			Ports: []corev1.ServicePort{
 				{Name: "tcp", Port: 80, TargetPort: target}, {Name: "udp", Port: 80, TargetPort: target, Protocol: corev1.ProtocolUDP},
 			},
@@ -184,15 +252,23 @@ func (s *site) ready() error {
 	return nil
 }
 
+// awaitSynced accepts any reason, because directors that start together have no peer to learn connections from.
 func (s *site) awaitSynced() {
 	for _, node := range s.Directors {
-		node.AwaitCondition(s.t, v1alpha1.ConditionConnectionsSynced, v1alpha1.ReasonSynced)
+		rigtest.Eventually(s.t, 3*time.Minute, func() error {
+			if conditions := node.DirectorStatus(s.t).Conditions; !meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionConnectionsSynced) {
+				return fmt.Errorf("%s has not synced its connections: %+v", node, conditions)
+			}
+			return nil
+		})
 	}
 }
 
 // followGuide runs a code block of docs/guides/backup.md.
-func (s *site) followGuide(block, variables string) {
-	rigtest.FollowGuide(s.t, network.BinDir+"/backup.md", block, variables)
+func (s *site) followGuide(block, variables string) { s.startGuide(block, variables)() }
+
+func (s *site) startGuide(block, variables string) (wait func() string) {
+	return rigtest.StartGuide(s.t, network.BinDir+"/backup.md", block, variables)
 }
 
 func pick[T any](s *site, from []T) T { return from[s.random.IntN(len(from))] }

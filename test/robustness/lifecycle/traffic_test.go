@@ -112,6 +112,9 @@ func (c *traffic) sendRound(round int) {
 			continue
 		}
 		for _, v := range c.services {
+			if v.persistent && s.host != network.Far {
+				continue // This keeps the load small.
+			}
 			for family, vip := range v.vips {
 				id := c.begin(lifecycle.Flow{Client: client, Service: v.name, Protocol: "udp", VIP: vip})
 				// A failure shows as a lost datagram.
