@@ -54,8 +54,8 @@ func (s *site) rebootDirectors() {
 	}
 	// The drains would evict these pods. Their successors get connections that last through all reboots.
 	workers := slices.DeleteFunc(slices.Clone(s.machines), (*machine).isDirector)
-	for _, p := range s.podsWhere(func(p *pod) bool { return p.machine.isDirector() }) {
-		s.moveTo(p, pick(s, workers))
+	for i, p := range s.podsWhere(func(p *pod) bool { return p.machine.isDirector() }) {
+		s.moveTo(p, workers[i%len(workers)])
 	}
 	s.awaitBounds()
 	s.openConnectionsTo(s.podTargets())

@@ -149,6 +149,11 @@ func newSite(t *testing.T, seed uint64, l layout) *site {
 	s.addPersistentClients()
 	for _, service := range s.services {
 		s.must(s.API.Create(t.Context(), service.object()))
+		if service.persistent && !l.oneNode {
+			// A director's template selects only the node, so its loss shows only with pods on two nodes.
+			s.add(service, s.machines[2])
+			s.add(service, s.machines[3])
+		}
 		s.scale(service)
 	}
 	rigtest.Eventually(t, 3*time.Minute, s.allReady)
