@@ -27,7 +27,8 @@ func (c Connection) withPacket(at time.Duration) Connection {
 }
 
 func answered(at time.Duration, server string) Use { return Use{Began: at, Ended: at, Server: server} }
-func reset(at time.Duration) Use                   { return Use{Began: at, Ended: at, Error: "reset"} }
+
+func reset(at time.Duration) Use { return Use{Began: at, Ended: at, Error: "reset"} }
 
 var (
 	death   = Ending{Server: "rs1", From: 10 * sec}

@@ -12,6 +12,8 @@ import (
 const (
 	// neededPasses make up for the entries that one reading of the table misses before Linux 6.14: about 4% in 10 s.
 	neededPasses = 3
+	// A pass counts as whole although one of this many messages is lost. The other passes then have its entries.
+	messagesPerLoss = 100
 	// An attempt fails after maxPasses, or after silenceTimeout without a message. The next one starts after retryInterval.
 	maxPasses      = 10
 	silenceTimeout = 30 * time.Second
@@ -78,7 +80,7 @@ type Receiver struct {
 // group is the transfer of one group's connections.
 type group struct {
 	holder Holder
-	// whole counts the passes that have arrived without a loss.
+	// whole counts the passes that have arrived whole.
 	whole int
 	// heardAt is the time of the attempt's first request or last message, or zero. ended counts its passes.
 	heardAt time.Time
@@ -88,6 +90,8 @@ type group struct {
 	failedWith string
 	// No attempt starts before retryAt. restartedAt is the start of the last one that Restart has caused.
 	retryAt, restartedAt time.Time
+	// outdated means that Restart was called during the current attempt.
+	outdated bool
 }
 
 func (g *group) received() bool { return g.whole >= neededPasses }
@@ -105,8 +109,8 @@ func (g *group) fail(failure Failure, now time.Time) {
 
 // progress is the pass that is arriving from one director.
 type progress struct {
-	pass, next uint32
-	lossless   bool
+	pass     uint32
+	messages uint64
 	// drops is Receiver.drops from before the pass.
 	drops uint64
 }
@@ -125,26 +129,40 @@ func NewReceiver(groups int, received uint32) *Receiver {
 // Restart requests groups again, because this director has missed some of their connections.
 func (r *Receiver) Restart(groups uint32, now time.Time) {
 	for number := range r.groups {
-		g := &r.groups[number]
-		if !has(groups, number) || g.failure != NoFailure {
-			continue
+		if has(groups, number) {
+			r.groups[number].restart(now)
 		}
-		if g.received() {
-			g.retryAt = now.Add(max(0, minRestartInterval-now.Sub(g.restartedAt)))
-			g.restartedAt, g.heardAt, g.ended = g.retryAt, time.Time{}, 0
-		}
-		g.whole = 0
 	}
-	clear(r.passes)
+}
+
+// restart lets a running attempt finish first, so that repeated calls cannot keep a director cold.
+func (g *group) restart(now time.Time) {
+	at := now.Add(max(0, minRestartInterval-now.Sub(g.restartedAt)))
+	switch {
+	case g.received():
+		*g = group{holder: g.holder, retryAt: at, restartedAt: at}
+	case g.requesting():
+		g.outdated = true
+	default:
+		g.whole = 0
+		// The cause of the call may also have been that of a failure.
+		if g.failure != TooLarge && at.Before(g.retryAt) {
+			g.retryAt, g.restartedAt = at, at
+		}
+	}
 }
 
 // Update takes the current holders, and returns the groups to request now. A director requests nothing until it is
 // ready, because the kernel needs its destinations to bind the entries.
 func (r *Receiver) Update(holders []Holder, ready bool, now time.Time) (request uint32) {
+	r.warm = r.Status().Warm
 	for number := range r.groups {
 		g, holder := &r.groups[number], holders[number]
+		if g.outdated && g.received() {
+			g.restart(now)
+		}
 		if holder != g.holder && g.failure != TooLarge {
-			*g = group{whole: g.whole, restartedAt: g.restartedAt}
+			*g = group{whole: g.whole, restartedAt: g.restartedAt, outdated: g.outdated}
 		}
 		g.holder = holder
 		possible := ready && !holder.Unneeded && !holder.Unsupported
@@ -171,7 +189,7 @@ func (r *Receiver) Update(holders []Holder, ready bool, now time.Time) (request 
 func (r *Receiver) SetDrops(drops uint64) { r.drops = drops }
 
 // Handle takes the note of another director, and reports whether it is progress that is worth waiting for. After
-// the second pass with a loss, it no longer is.
+// the second pass that is not whole, it no longer is.
 // With syncwire.Last, drops is the current value of syncwire.Channel.Drops.
 func (r *Receiver) Handle(from netip.Addr, note syncwire.Note, drops uint64, now time.Time) (awaited bool) {
 	if note.Kind != syncwire.Part && note.Kind != syncwire.Last && note.Kind != syncwire.Truncated {
@@ -189,28 +207,29 @@ func (r *Receiver) Handle(from netip.Addr, note syncwire.Note, drops uint64, now
 		return false
 	}
 	p := r.passes[from]
-	if note.Number == 0 {
-		p = progress{pass: note.Pass, lossless: true, drops: r.drops}
+	if p.messages == 0 || p.pass != note.Pass {
+		p = progress{pass: note.Pass, drops: r.drops}
 	}
-	p.lossless = p.lossless && p.pass == note.Pass && p.next == note.Number
-	p.next = note.Number + 1
+	p.messages++
 	r.passes[from] = p
 	if note.Kind == syncwire.Part {
 		return awaited
 	}
 	// The daemon has a smaller buffer than this process, so it can have lost a message that arrived here.
+	sent := uint64(note.Number) + 1
+	lost := sent - min(p.messages, sent) + max(drops, p.drops) - p.drops
 	for _, g := range groups {
-		g.endPass(note.Kind, p.lossless && drops == p.drops, now)
+		g.endPass(note.Kind, lost*messagesPerLoss <= sent, now)
 	}
 	return awaited
 }
 
-func (g *group) endPass(kind syncwire.Kind, lossless bool, now time.Time) {
+func (g *group) endPass(kind syncwire.Kind, whole bool, now time.Time) {
 	if kind == syncwire.Truncated {
 		g.fail(TooLarge, now)
 		return
 	}
-	if lossless {
+	if whole {
 		g.whole++
 	}
 	switch g.ended++; {

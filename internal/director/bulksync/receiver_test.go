@@ -138,8 +138,6 @@ func TestFailedTransfers(t *testing.T) {
 		tc.fail(w)
 		failed := Status{Failure: tc.failure, Node: "lb-1"}
 		w.want("after "+name, failed, 0)
-		w.Restart(1, w.now)
-		w.want("after "+name+" and lost entries", failed, 0)
 		w.now = w.now.Add(retryInterval)
 		w.want("long after "+name, failed, tc.retry)
 		w.holders[0] = Holder{Node: "lb-2", Epoch: 2}
@@ -158,4 +156,43 @@ func TestStatusNamesTheWorstFailure(t *testing.T) {
 	w := newWaiting(t, 0, Holder{Node: "lb-3", Unsupported: true}, Holder{Node: "lb-1"}, Holder{Node: "lb-2"})
 	w.pass(lb1, 0b010, syncwire.Truncated, 0)
 	w.want("with three holders", Status{Failure: TooLarge, Node: "lb-1"}, 0b100)
+}
+
+func TestLongPassMayLoseOneMessageInAHundred(t *testing.T) {
+	for lost, complete := range map[uint32]bool{2: true, 3: false} {
+		w := newWaiting(t, 0, Holder{Node: "lb-1"})
+		var numbers []uint32
+		for number := lost; number < 200; number++ {
+			numbers = append(numbers, number)
+		}
+		for range neededPasses {
+			w.pass(lb1, 1, syncwire.Last, numbers...)
+		}
+		if got := w.Status().Complete; got != complete {
+			t.Errorf("with %d of 200 messages lost, Complete is %t", lost, got)
+		}
+	}
+}
+
+func TestRestartLetsARunningTransferFinish(t *testing.T) {
+	w := newWaiting(t, 0, Holder{Node: "lb-1"})
+	w.whole(lb1, 1, 2)
+	w.Restart(1, w.now)
+	if !w.Handle(lb1, syncwire.Note{Kind: syncwire.Part, Groups: 1, Pass: 99}, 0, w.now) {
+		t.Error("the transfer no longer keeps the director cold")
+	}
+	w.whole(lb1, 1, 1)
+	w.want("after the first transfer", Status{Warm: true, Node: "lb-1"}, 1)
+	w.whole(lb1, 1, 3)
+	w.want("after the second", Status{Received: 1, Complete: true, Warm: true}, 0)
+}
+
+func TestRestartRetriesAFailureOfTheNetwork(t *testing.T) {
+	for failure, request := range map[Failure]uint32{Silent: 1, TooLarge: 0} {
+		w := newWaiting(t, 0, Holder{Node: "lb-1"})
+		w.after(time.Second)
+		w.groups[0].fail(failure, w.now)
+		w.Restart(1, w.now)
+		w.want("after the link's return", Status{Failure: failure, Node: "lb-1"}, request)
+	}
 }

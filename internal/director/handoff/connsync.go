@@ -77,6 +77,7 @@ type ConnSync struct {
 	// as binding describes.
 	applied      *ipvs.Sync
 	binding      string
+	noCarrier    bool
 	reportedCold bool
 	reported     bulksync.Status
 	// stopExchange is nil unless the exchange runs.
@@ -165,9 +166,11 @@ func (c *ConnSync) Run(ctx context.Context) {
 	}
 }
 
-// linkChanged repeats the transfer if the daemons' own interface has lost its carrier.
+// linkChanged repeats the transfer if the daemons' own interface has regained its carrier.
 func (c *ConnSync) linkChanged(link netdev.Link) {
-	if !link.Running && c.stopExchange != nil {
+	regained := c.noCarrier && link.Running
+	c.noCarrier = !link.Running
+	if regained && c.stopExchange != nil {
 		c.exchange.restart(allGroups)
 	}
 }

@@ -53,8 +53,10 @@ func (n *syncingNode) SyncConnections(context.Context, ipvs.Sync) (ipvs.SyncStat
 func (n *syncingNode) WatchLink(context.Context, string) (<-chan netdev.Link, error) { return nil, nil }
 func (n *syncingNode) Programmed() bool                                              { return true }
 func (n *syncingNode) SharesIPVS() bool                                              { return false }
-func (n *syncingNode) Keys() []netstate.Key                                          { return n.VIPs() }
-func (n *syncingNode) Transferred() uint32                                           { return n.transferred.Load() }
+
+func (n *syncingNode) Keys() []netstate.Key { return n.VIPs() }
+
+func (n *syncingNode) Transferred() uint32 { return n.transferred.Load() }
 
 func (n *syncingNode) SetTransferred(groups uint32) error {
 	n.transferred.Store(groups)

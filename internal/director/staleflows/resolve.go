@@ -23,7 +23,7 @@ func (t *tracker) step(now time.Time) {
 		}
 	}
 	if t.sweeps.everything && !t.director.HasPeers() {
-		t.sweeps.everything = false
+		t.sweeps.everything, t.sweeps.forwarded = false, nil
 	}
 	t.out.sweep = t.sweeps.next(now)
 }
@@ -53,8 +53,11 @@ func (t *tracker) resolve(s *missingServer, match syncwire.Match, now time.Time)
 		}
 		s.flushed = false
 		return t.bind(s, match, role == Active, now)
-	case s.absent, role == Remote && expired:
+	case s.absent:
 		return t.end(s, match.Target)
+	case role == Remote && expired:
+		awaitsLateRecords := s.flushed && s.flows != nil && now.Sub(s.confirmedAt) < gracePeriod
+		return t.end(s, match.Target) && !awaitsLateRecords
 	case role == Active && noEntries:
 		return true
 	case role == Active:

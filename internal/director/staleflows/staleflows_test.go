@@ -335,11 +335,13 @@ func TestUDPFlowsThatArriveBeforeThePlans(t *testing.T) {
 }
 
 func TestDrainInARackWithoutTheActiveDirector(t *testing.T) {
-	pair(t, func(_ *testing.T, neighbor, rebooted *director) {
+	pair(t, func(t *testing.T, neighbor, rebooted *director) {
 		neighbor.remote.Store(true)
 		rebooted.remote.Store(true)
 		neighbor.drainEnd.Store(time.Now().Add(10 * time.Minute).Unix())
-		rebooted.has(a)
+		_ = rebooted.stop()
+		rebooted.Program(wire.State(t, vip, a))
+		rebooted.start()
 		neighbor.syncs(toB(1))
 		time.Sleep(10*time.Minute - time.Second)
 		rebooted.want("while the neighbor drains the server", "1 TCP "+b)
@@ -420,5 +422,35 @@ func TestLostMessagesCauseASweep(t *testing.T) {
 		standby.corrector.mu.Unlock()
 		time.Sleep(5 * time.Second)
 		standby.want("after the queue has overflowed")
+	})
+}
+
+func TestTakeoverDoesNotCancelTheFirstSweep(t *testing.T) {
+	pair(t, func(t *testing.T, active, standby *director) {
+		_ = standby.stop()
+		standby.Program(wire.State(t, vip, a))
+		active.syncs(toB(1))
+		standby.starting.Store(true)
+		standby.start()
+		standby.has(a, b)
+		takeOver(active, standby)
+		standby.starting.Store(false)
+		time.Sleep(time.Second)
+		standby.want("after the takeover", "1 TCP "+b)
+		standby.wantBound()
+	})
+}
+
+func TestOwnRemovalCountsInARackWithoutTheActiveDirector(t *testing.T) {
+	pair(t, func(_ *testing.T, first, second *director) {
+		for _, d := range []*director{first, second} {
+			d.remote.Store(true)
+			d.drainTimeout.Store(int64(10 * time.Minute))
+			d.has(a)
+		}
+		time.Sleep(3 * time.Second)
+		first.syncs(toB(1))
+		time.Sleep(time.Second)
+		second.want("after a late record")
 	})
 }

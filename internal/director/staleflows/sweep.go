@@ -26,6 +26,9 @@ type sweep struct {
 	// All entries of vips are examined, or with everything, those of all VIPs.
 	vips       map[netip.Addr]bool
 	everything bool
+	// forwarded has the VIPs for which the director has stayed active through a restart. It has scheduled their entries
+	// itself, and a record could undo what a packet has changed since the read.
+	forwarded map[netip.Addr]bool
 }
 
 func newSweep() sweep {
@@ -69,8 +72,7 @@ func (s *sweep) corrections(director Director, entries []syncwire.Record, missin
 		switch {
 		case !match.KnownVIP:
 		case match.Present:
-			// On the active director, a record could undo what a packet has changed since the read.
-			onSuspicion := examined && director.Role(entry.VIP.Addr()) != Active
+			onSuspicion := examined && !s.forwarded[entry.VIP.Addr()]
 			mayBeUnbound := onSuspicion || s.bind[match.Target]
 			if entry.IsOpen() && mayBeUnbound {
 				records = append(records, resolver.Complete(entry, match, syncwire.MethodFlags(match.Method)))
@@ -98,9 +100,12 @@ type sweeps struct {
 }
 
 // newSweeps begins with all entries, because the kernel receives messages also while no process reads them.
-func newSweeps() sweeps {
+func newSweeps(director Director) sweeps {
 	s := sweeps{sweep: newSweep(), awaited: map[netip.Addr]bool{}}
-	s.everything = true
+	s.everything, s.forwarded = true, map[netip.Addr]bool{}
+	for _, key := range director.VIPs() {
+		s.forwarded[key.Addr] = director.Role(key.Addr) == Active
+	}
 	return s
 }
 

@@ -74,7 +74,7 @@ type tracker struct {
 func newTracker(director Director) *tracker {
 	return &tracker{
 		director: director, servers: map[syncwire.Target]*missingServer{}, byFlow: map[syncwire.Flow]*missingServer{},
-		early: map[syncwire.Flow]received{}, templates: newTemplates(), sweeps: newSweeps(),
+		early: map[syncwire.Flow]received{}, templates: newTemplates(), sweeps: newSweeps(director),
 	}
 }
 
@@ -184,10 +184,14 @@ func (t *tracker) remember(r received, match syncwire.Match, now time.Time) {
 		t.sweeps.everything = true
 		return
 	}
-	if s.keepUntil.IsZero() {
+	// Nobody in this rack can confirm a removal, so the director's own counts.
+	removedHere := s.flushed && t.director.Role(match.Target.VIP.Addr()) == Remote
+	if s.keepUntil.IsZero() && !removedHere {
 		t.assumeDrain(s, match, now)
 	}
-	s.confirm(gracePeriod, now)
+	if !removedHere {
+		s.confirm(gracePeriod, now)
+	}
 	s.method = r.Flags & syncwire.MethodMask
 	if len(t.byFlow) >= maxFlows {
 		t.forgetFlows(s)
