@@ -1,6 +1,7 @@
 package rigtest
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -20,6 +21,9 @@ nft -s list ruleset | awk '
 	!skip {gsub(/elements = |[{}\t]/, ""); gsub(/, */, "\n" part " "); print part, $0}'
 `
 
+// affinityClient matches a client that session affinity remembers for a pod.
+var affinityClient = regexp.MustCompile(`^(tcp|udp)-\S+ +[0-9a-f.:]+ timeout \S+\s*$`)
+
 // KernelConfiguration returns sorted lines that describe what the operator can configure on a host.
 func KernelConfiguration(t *testing.T, host string) (lines []string) {
 	t.Helper()
@@ -27,7 +31,7 @@ func KernelConfiguration(t *testing.T, host string) (lines []string) {
 		fields := strings.Fields(line)
 		isHeading := strings.Contains(line, " table inet ") || strings.Contains(line, " table ip")
 		hasContent := len(fields) > 1 || strings.Contains(line, "/")
-		if hasContent && !isHeading {
+		if hasContent && !isHeading && !affinityClient.MatchString(line) {
 			lines = append(lines, strings.Join(fields, " "))
 		}
 	}
