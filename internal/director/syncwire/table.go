@@ -27,7 +27,7 @@ const (
 	// The values of IP_VS_TCP_S_*, IP_VS_SCTP_S_* and IP_VS_CTPL_S_* in net/ip_vs.h.
 	tcpEstablished, tcpFinWait, tcpCloseWait = 1, 4, 7
 	sctpEstablished, templateAssured         = 8, 1
-	// invalidatedPort marks a template that the kernel no longer uses (ip_vs_check_template in ip_vs_conn.c).
+	// invalidatedPort is the server's port in a template that the kernel no longer uses (ip_vs_check_template in ip_vs_conn.c).
 	invalidatedPort = 0xffff
 )
 
@@ -101,7 +101,7 @@ func parseEntry(line string) (r Record, ok bool) {
 	bits := r.VIP.Addr().BitLen()
 	oneFamily := bits > 0 && r.Client.Addr().BitLen() == bits && r.Server.Addr().BitLen() == bits
 	isTemplate := r.Client.Port() == 0
-	unused := r.Server.Addr().IsUnspecified() || isTemplate && r.VIP.Port() == invalidatedPort
+	unused := r.Server.Addr().IsUnspecified() || isTemplate && r.Server.Port() == invalidatedPort
 	switch established := c[state] == "ESTABLISHED"; {
 	case isTemplate && c[state] == "ASSURED":
 		r.Flags, r.State = Template|Inactive, templateAssured
