@@ -27,7 +27,7 @@ type director struct {
 	*wire.Kernel
 	t                                           *testing.T
 	active, remote, alone, starting, sharesIPVS atomic.Bool
-	lost                                        atomic.Int32
+	lost, warnings                              atomic.Int32
 	// drainEnd is in Unix seconds, or 0.
 	drainEnd atomic.Int64
 	// drainTimeout is 0 as long as server b is in the plan.
@@ -62,7 +62,7 @@ func (d *director) DrainRemaining(netstate.DestinationKey) (time.Duration, bool)
 
 func (d *director) start() {
 	ctx, cancel := context.WithCancel(d.t.Context())
-	corrector := New(d, d.Kernel, func(error) {})
+	corrector := New(d, d.Kernel, func(error) { d.warnings.Add(1) })
 	var running sync.WaitGroup
 	var err error
 	running.Go(func() { err = corrector.Run(ctx) })

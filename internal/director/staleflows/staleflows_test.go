@@ -330,6 +330,10 @@ func TestUDPFlowsThatArriveBeforeThePlans(t *testing.T) {
 		standby.starting.Store(false)
 		time.Sleep(time.Second)
 		standby.want("without a sweep", "1 UDP "+b)
+		standby.Apply(wire.UDP(wire.Established(2, web, a)))
+		time.Sleep(time.Second)
+		standby.want("after the deleted flow has returned", "1 UDP "+b, "2 UDP "+a)
+		standby.Apply(wire.UDP(toB(2)).Deletion())
 		standby.wantBound()
 	})
 }

@@ -60,6 +60,16 @@ func TestDecodeSkipsOptionsAndPadding(t *testing.T) {
 	}
 }
 
+func TestDecodeKeepsTheWholeRecordsOfATruncatedMessage(t *testing.T) {
+	data := Message{Records: []Record{connection4, connection4}, Note: Note{Kind: Last}}.Encode(1)
+	for size := range len(data) {
+		m := Decode(slices.Clip(data[:size]), 1)
+		if want := max(size-headerSize, 0) / 36; len(m.Records) != want || m.Note.Kind != 0 {
+			t.Errorf("%d bytes are read as %+v, want %d records and no note", size, m, want)
+		}
+	}
+}
+
 func TestBatchesFitIntoTheSmallestMTU(t *testing.T) {
 	records := slices.Concat(slices.Repeat([]Record{connection4}, 40), slices.Repeat([]Record{connection6}, 40))
 	var sizes []int

@@ -98,6 +98,17 @@ func TestReadTableLimitsItsCost(t *testing.T) {
 	}
 }
 
+func TestReadTableStopsAtTheVisitorsError(t *testing.T) {
+	failed, calls := errors.New("failed"), 0
+	err := ReadTable(t.Context(), strings.NewReader(strings.Repeat(established, 200)), func([]Record) error {
+		calls++
+		return failed
+	})
+	if !errors.Is(err, failed) || calls != 1 {
+		t.Errorf("%v after %d calls, want %v after one", err, calls, failed)
+	}
+}
+
 func FuzzParseEntry(f *testing.F) {
 	for line := range strings.Lines(table) {
 		f.Add(line)
