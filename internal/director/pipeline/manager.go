@@ -171,10 +171,15 @@ func (m *Manager) inUse(key netstate.Key) bool {
 func (m *Manager) apply(desired plan.Desired) {
 	m.pruning.RLock()
 	defer m.pruning.RUnlock()
-	m.routes.add(desired.Nodes)
+	m.mu.Lock()
+	joined := m.pool != ""
+	m.mu.Unlock()
+	if joined {
+		m.routes.add(desired.Nodes)
+	}
 	m.mu.Lock()
 	before, planned := m.Worker.Store.Plan(desired.Key)
-	if m.pool != "" {
+	if joined && m.pool != "" {
 		m.Health.SetForNamespaces(desired.Key.String(), probes(desired))
 		m.Worker.Program(desired)
 		m.Replanned.Add(desired.Key)
@@ -258,9 +263,11 @@ func (m *Manager) Adopt(keys []netstate.Key) {
 	}
 }
 
-// Reset discards all plans, health checks and pending removals. It does not touch the kernel.
+// Reset discards all plans, health checks and pending removals. It does not touch the kernel, which
+// the caller must clean up.
 func (m *Manager) Reset() {
 	m.removals.reset()
+	m.routes.forget()
 	held := m.Addresses.Keys()
 	m.Addresses.Reset()
 	for _, key := range held {

@@ -59,6 +59,13 @@ func (r *nodeRoutes) replace(ctx context.Context, routes map[netip.Addr]netip.Ad
 	}
 }
 
+// forget makes the next plans add their routes again.
+func (r *nodeRoutes) forget() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.routes, r.pruned = nil, false
+}
+
 type routeWriter func(context.Context, map[netip.Addr]netip.Addr) error
 
 // apply programs the routes. The next preparation of the node repairs a failure. The caller holds mu.

@@ -67,3 +67,24 @@ func TestPruningKeepsRouteOfPlanInProgress(t *testing.T) {
 		t.Errorf("routes = %v, want %v", kernel.routes, routes)
 	}
 }
+
+// The node's cleanup deletes the routes. A late plan can still arrive before it.
+func TestRoutesReturnWithThePool(t *testing.T) {
+	kernel := &slowRoutes{during: func() {}, routes: map[netip.Addr]netip.Addr{}}
+	m := New(Config{Kernel: kernel, Persist: func() {}, Metrics: programmer.NewMetrics(prometheus.NewRegistry()), Log: slog.New(slog.DiscardHandler)})
+	defer m.Health.Close()
+	node := netip.MustParseAddr("192.0.2.31")
+	routes := map[netip.Addr]netip.Addr{netstate.DeliveryAddress(node): node}
+	desired := plan.Desired{Stored: plan.Stored{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.200")}, Nodes: routes}}
+	for range 2 {
+		m.SetPool("default")
+		m.apply(desired)
+		if !maps.Equal(kernel.routes, routes) {
+			t.Errorf("routes = %v, want %v", kernel.routes, routes)
+		}
+		m.SetPool("")
+		m.Reset()
+		m.apply(desired)
+		clear(kernel.routes)
+	}
+}
