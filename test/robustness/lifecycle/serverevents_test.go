@@ -107,6 +107,10 @@ func (s *site) failChecks(rebootActive bool) {
 		if !e.quiesces {
 			r.mustEnd(e, 0, checkTime+bound)
 		}
+		// No transfer has the connections of a spread VIP, and their hash no longer leads to this server.
+		if rebootActive && s.usesMaglev(e) {
+			s.expectEnding(lifecycle.Ending{Service: e.name, Server: e.hosts()[r.index].name, From: s.traffic.now()})
+		}
 	}
 	for _, host := range r.hostNames() {
 		s.failCheck(host)
