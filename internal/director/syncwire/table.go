@@ -66,7 +66,8 @@ func ReadTable(ctx context.Context, table io.Reader, visit func([]Record) error)
 		if err := visit(parseEntries(lines)); err != nil {
 			return err
 		}
-		if spent += took; spent > maxReadTime {
+		spent += took
+		if spent > maxReadTime {
 			return ErrTruncated
 		}
 		pace := time.Duration(strings.Count(lines, "\n")) * time.Second / RecordsPerSecond
@@ -101,7 +102,8 @@ func parseEntry(line string) (r Record, ok bool) {
 	bits := r.VIP.Addr().BitLen()
 	oneFamily := bits > 0 && r.Client.Addr().BitLen() == bits && r.Server.Addr().BitLen() == bits
 	isTemplate := r.Client.Port() == 0
-	unused := r.Server.Addr().IsUnspecified() || isTemplate && r.Server.Port() == invalidatedPort
+	invalidated := isTemplate && r.Server.Port() == invalidatedPort
+	unused := r.Server.Addr().IsUnspecified() || invalidated
 	switch established := c[state] == "ESTABLISHED"; {
 	case isTemplate && c[state] == "ASSURED":
 		r.Flags, r.State = Template|Inactive, templateAssured

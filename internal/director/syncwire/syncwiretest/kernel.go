@@ -186,7 +186,10 @@ func (k *Kernel) SendToPeers(m syncwire.Message) error {
 	kernels, lose := k.network.kernels, k.network.lose
 	k.network.mu.Unlock()
 	for _, peer := range kernels {
-		if peer == k || lose != nil && lose(peer, m) {
+		if peer == k {
+			continue
+		}
+		if lose != nil && lose(peer, m) {
 			continue
 		}
 		arrived := syncwire.Decode(m.Encode(1), 1)
