@@ -82,16 +82,15 @@ type group struct {
 	holder Holder
 	// whole counts the passes that have arrived whole.
 	whole int
-	// heardAt is the time of the attempt's first request or last message, or zero. ended counts its passes.
-	heardAt time.Time
-	ended   int
-	failure Failure
+	// heardAt is the time of the attempt's first request or last message, or zero. ended counts its passes, and lossy those
+	// that were not whole.
+	heardAt      time.Time
+	ended, lossy int
+	failure      Failure
 	// failedWith is the holder at the time of the failure.
 	failedWith string
 	// No attempt starts before retryAt. restartedAt is the start of the last one that Restart has caused.
 	retryAt, restartedAt time.Time
-	// outdated means that Restart was called during the current attempt.
-	outdated bool
 }
 
 func (g *group) received() bool { return g.whole >= neededPasses }
@@ -104,7 +103,7 @@ func (g *group) fail(failure Failure, now time.Time) {
 	if failure == TooLarge {
 		g.retryAt = now.Add(tooLargeRetryInterval)
 	}
-	g.heardAt, g.ended = time.Time{}, 0
+	g.heardAt, g.ended, g.lossy = time.Time{}, 0, 0
 }
 
 // progress is the pass that is arriving from one director.
@@ -135,14 +134,14 @@ func (r *Receiver) Restart(groups uint32, now time.Time) {
 	}
 }
 
-// restart lets a running attempt finish first, so that repeated calls cannot keep a director cold.
 func (g *group) restart(now time.Time) {
 	at := now.Add(max(0, minRestartInterval-now.Sub(g.restartedAt)))
 	switch {
 	case g.received():
 		*g = group{holder: g.holder, retryAt: at, restartedAt: at}
 	case g.requesting():
-		g.outdated = true
+		// Of the two passes that are then needed, one starts after this call. maxPasses still bounds the attempt.
+		g.whole = min(g.whole, neededPasses-2)
 	default:
 		g.whole = 0
 		// The cause of the call may also have been that of a failure.
@@ -158,11 +157,8 @@ func (r *Receiver) Update(holders []Holder, ready bool, now time.Time) (request 
 	r.warm = r.Status().Warm
 	for number := range r.groups {
 		g, holder := &r.groups[number], holders[number]
-		if g.outdated && g.received() {
-			g.restart(now)
-		}
 		if holder != g.holder && g.failure != TooLarge {
-			*g = group{whole: g.whole, restartedAt: g.restartedAt, outdated: g.outdated}
+			*g = group{whole: g.whole, restartedAt: g.restartedAt}
 		}
 		g.holder = holder
 		possible := ready && !holder.Unneeded && !holder.Unsupported
@@ -200,7 +196,7 @@ func (r *Receiver) Handle(from netip.Addr, note syncwire.Note, drops uint64, now
 		if g := &r.groups[number]; has(note.Groups, number) && g.requesting() {
 			g.heardAt = now
 			groups = append(groups, g)
-			awaited = awaited || g.ended-g.whole < 2
+			awaited = awaited || g.lossy < 2
 		}
 	}
 	if len(groups) == 0 {
@@ -231,6 +227,8 @@ func (g *group) endPass(kind syncwire.Kind, whole bool, now time.Time) {
 	}
 	if whole {
 		g.whole++
+	} else {
+		g.lossy++
 	}
 	switch g.ended++; {
 	case g.received():

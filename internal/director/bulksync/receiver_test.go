@@ -174,7 +174,7 @@ func TestLongPassMayLoseOneMessageInAHundred(t *testing.T) {
 	}
 }
 
-func TestRestartLetsARunningTransferFinish(t *testing.T) {
+func TestRestartExtendsARunningTransfer(t *testing.T) {
 	w := newWaiting(t, 0, Holder{Node: "lb-1"})
 	w.whole(lb1, 1, 2)
 	w.Restart(1, w.now)
@@ -182,9 +182,9 @@ func TestRestartLetsARunningTransferFinish(t *testing.T) {
 		t.Error("the transfer no longer keeps the director cold")
 	}
 	w.whole(lb1, 1, 1)
-	w.want("after the first transfer", Status{Warm: true, Node: "lb-1"}, 1)
-	w.whole(lb1, 1, 3)
-	w.want("after the second", Status{Received: 1, Complete: true, Warm: true}, 0)
+	w.want("after the pass that was under way", Status{Node: "lb-1"}, 1)
+	w.whole(lb1, 1, 1)
+	w.want("after the next one", Status{Received: 1, Complete: true, Warm: true}, 0)
 }
 
 func TestRestartRetriesAFailureOfTheNetwork(t *testing.T) {

@@ -166,11 +166,12 @@ func (c *ConnSync) Run(ctx context.Context) {
 	}
 }
 
-// linkChanged repeats the transfer if the daemons' own interface has regained its carrier.
+// linkChanged repeats the transfer if the daemons' own interface has lost or regained its carrier. The loss makes the
+// status incomplete, and the return ends the wait after the failure that follows.
 func (c *ConnSync) linkChanged(link netdev.Link) {
-	regained := c.noCarrier && link.Running
+	interrupted := c.noCarrier || !link.Running
 	c.noCarrier = !link.Running
-	if regained && c.stopExchange != nil {
+	if interrupted && c.stopExchange != nil {
 		c.exchange.restart(allGroups)
 	}
 }
