@@ -28,7 +28,7 @@ func (t Tampering) bound() time.Duration {
 // Tamperings lists the changes by name.
 var Tamperings = map[string]Tampering{
 	"delete-dummy":       {Hosts: Directors, Program: Director, Script: "ip link del dummy-lvs"},
-	"dummy-down":         {Hosts: Directors, Program: Director, Script: "ip link set dummy-lvs down"},
+	"dummy-down":         {Hosts: Directors, Program: Director, Script: "ip link set dummy-lvs up && ip link set dummy-lvs down"},
 	"flush-vips":         {Hosts: Directors, Program: Director, Script: "ip address flush dev dummy-lvs"},
 	"delete-local-route": {Hosts: Directors, Program: Director, Script: "ip route del table local 203.0.113.10"},
 	"delete-veth":        {Hosts: Directors, Program: Director, Script: "ip link del veth-lvs0"},

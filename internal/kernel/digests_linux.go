@@ -7,10 +7,7 @@ import (
 	"hash/maphash"
 	"net/netip"
 
-	"github.com/vishvananda/netlink"
-
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -74,14 +71,9 @@ func (c *Client) digestAddresses(ctx context.Context, sums map[netstate.Key]uint
 	if err != nil {
 		return err
 	}
-	routes, err := netns.Dump(ctx, "listing local routes", func() ([]netlink.Route, error) {
-		return netdev.LocalRoutes(c.ns.Dumps, link)
-	})
-	for i := range routes {
-		if routes[i].Dst != nil {
-			addr := netdev.FromIP(routes[i].Dst.IP.To4())
-			sums[netstate.Key{Addr: addr}] += maphash.Comparable(c.seed, [2]netip.Addr{addr, netdev.FromIP(routes[i].Src.To4())})
-		}
+	routes, err := c.Links.LocalRoutes(ctx, link)
+	for addr := range routes {
+		sums[netstate.Key{Addr: addr}] += maphash.Comparable(c.seed, [2]netip.Addr{addr, netdev.FromIP(routes[addr].Src.To4())})
 	}
 	return err
 }

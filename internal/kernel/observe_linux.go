@@ -152,7 +152,7 @@ func (o observer) observe(ctx context.Context, indexed keyIndex) (netstate.Obser
 		Order:       map[netstate.ServiceKey][]netstate.DestinationKey{},
 	}
 	for _, k := range indexed.addresses {
-		v, found, err := o.addresses.ReadAddress(k, o.find)
+		v, found, err := o.addresses.ReadAddress(ctx, k, o.find)
 		if err != nil {
 			return netstate.Observation{}, fmt.Errorf("reading %s: %w", k, err)
 		}

@@ -45,7 +45,7 @@ func (c *Client) applySettings(ctx context.Context, node netstate.Node, repaired
 	links := slices.Compact(slices.Sorted(slices.Values(slices.Concat(node.Links, node.Secondary))))
 	err := c.ns.Run(ctx, func() error {
 		for _, link := range *c.uplinks.Load() {
-			if s.AnswersAnyARP(link) && c.Links.HasIPv4VIPs() {
+			if s.AnswersAnyARP(link) && c.Links.HasIPv4VIPs(ctx) {
 				c.answeredARP.Store(true)
 			}
 			if _, err := s.PrepareProxyNDP(link); err != nil {

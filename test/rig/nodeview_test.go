@@ -35,7 +35,7 @@ type managedNode struct {
 // node's number is replaced by N, so that two nodes can have the same view.
 func (n managedNode) view(t *testing.T) []string {
 	t.Helper()
-	lines := slices.Concat(n.addressesAndRoutes(t), n.resolvedNames(t), n.reachability(t))
+	lines := slices.Concat(n.addressesAndRoutes(t), n.listedVIPs(t), n.resolvedNames(t), n.reachability(t))
 	number := netip.MustParseAddr(n.IP()).As4()[3]
 	// In an address that is derived from the MAC address, the number is hexadecimal.
 	pattern := regexp.MustCompile(fmt.Sprintf(`([.:])%d\b|(fe11:)%[1]x\b`, number))
@@ -107,6 +107,21 @@ func operatorsRoute(route netlink.Route, link string) bool {
 	}
 	ownLink := slices.Contains([]string{netstate.DummyLink, netstate.OwnPodsLink, netstate.OwnPodsEnd}, link)
 	return ownLink && (destination.IsSingleIP() || destination.Addr().IsLinkLocalUnicast())
+}
+
+// listedVIPs has the VIPs that `hostname -I` prints. That command ignores the scope of an address.
+func (n managedNode) listedVIPs(t *testing.T) (lines []string) {
+	t.Helper()
+	out, err := n.systemd.Run(t.Context(), "hostname -I")
+	if err != nil {
+		return []string{"hostname fails"}
+	}
+	for _, address := range strings.Fields(out) {
+		if slices.Contains(managedVIPs, address) {
+			lines = append(lines, "hostname -I prints the VIP "+address)
+		}
+	}
+	return lines
 }
 
 // resolvedNames has the first address that getaddrinfo returns for the node's name, and any VIP among the others.

@@ -40,13 +40,13 @@ func (l *Links) applyAddressLocked(ctx context.Context, op netstate.AddressChang
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := l.applyAddress(op); err != nil {
+	if err := l.applyAddress(ctx, op); err != nil {
 		return fmt.Errorf("%s: %w", op, err)
 	}
 	return nil
 }
 
-func (l *Links) applyAddress(op netstate.AddressChange) error {
+func (l *Links) applyAddress(ctx context.Context, op netstate.AddressChange) error {
 	link, err := l.ByName(op.Entry.Link)
 	if err != nil {
 		if op.Verb == netstate.Del && errors.Is(err, ErrNoLink) {
@@ -73,7 +73,7 @@ func (l *Links) applyAddress(op netstate.AddressChange) error {
 	if op.Entry.Addr.Is6() {
 		return nil
 	}
-	return l.ensureLocalRoute(link, op.Entry.Addr, op.Value.Source)
+	return l.ensureLocalRoute(ctx, link, op.Entry.Addr, op.Value.Source)
 }
 
 // vipAddress returns a VIP in netlink form. On the announcement interface it creates no prefix
@@ -117,121 +117,12 @@ func (l *Links) deleteAddress(link netlink.Link, addr netip.Addr) error {
 	if foreign.IsValid() {
 		return nil // Its owner needs the local route.
 	}
-	for {
-		route, found, err := l.localRoute(link, addr)
-		if err != nil || !found {
-			return err
-		}
-		if err := l.ns.Route.RouteDel(&route); err != nil && !errors.Is(err, unix.ESRCH) {
-			return fmt.Errorf("deleting the local route: %w", err)
-		}
-	}
-}
-
-// ensureLocalRoute gives addr a local route with the given source, or with the default source if
-// that is zero. It adds the new route before it deletes the old one. The route on
-// netstate.DummyLink must come first, because the first route determines the source.
-func (l *Links) ensureLocalRoute(link netlink.Link, addr, source netip.Addr) error {
-	old, found, err := l.localRoute(link, addr)
-	if err != nil {
-		return err
-	}
-	if found && sourceOf(old, addr) == source {
-		return nil
-	}
-	route := netlink.Route{
-		LinkIndex: link.Attrs().Index,
-		Dst:       HostNet(addr),
-		Table:     unix.RT_TABLE_LOCAL,
-		Type:      unix.RTN_LOCAL,
-		Scope:     netlink.SCOPE_HOST,
-		Protocol:  unix.RTPROT_KERNEL,
-		Src:       net.IP(addr.AsSlice()),
-	}
-	if source.IsValid() {
-		route.Src = net.IP(source.AsSlice())
-	}
-	add := l.ns.Route.RouteAppend
-	if link.Attrs().Name == netstate.DummyLink {
-		add = l.ns.Route.RouteAddEcmp // a plain NLM_F_CREATE, which for IPv4 prepends
-	}
-	if err := add(&route); err != nil && !errors.Is(err, unix.EEXIST) {
-		return fmt.Errorf("adding the local route with source %s: %w", route.Src, err)
-	}
-	if !found {
-		return nil
-	}
-	if err := l.ns.Route.RouteDel(&old); err != nil && !errors.Is(err, unix.ESRCH) {
-		return fmt.Errorf("deleting the local route with source %s: %w", old.Src, err)
-	}
-	return nil
-}
-
-// LocalRoutes dumps the IPv4 routes of a link in the local table.
-func LocalRoutes(handle *netlink.Handle, link netlink.Link) ([]netlink.Route, error) {
-	filter := &netlink.Route{Table: unix.RT_TABLE_LOCAL, LinkIndex: link.Attrs().Index}
-	return handle.RouteListFiltered(unix.AF_INET, filter, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_OIF)
-}
-
-// HasIPv4VIPs reports whether netstate.DummyLink has any.
-func (l *Links) HasIPv4VIPs() bool {
-	link, err := l.ByName(netstate.DummyLink)
-	if err != nil {
-		return false
-	}
-	routes, _ := LocalRoutes(l.ns.Dumps, link)
-	return len(routes) > 0
-}
-
-// deleteShadowedRoutes deletes the local routes that the kernel appends to ours when a link comes up.
-func deleteShadowedRoutes(handle *netlink.Handle, link netlink.Link) error {
-	routes, _ := LocalRoutes(handle, link) // No packet uses such a route, so a missed one is harmless.
-	for i := 1; i < len(routes); i++ {
-		route := &routes[i]
-		if route.Dst == nil || !route.Src.Equal(route.Dst.IP) || routes[i-1].Dst.String() != route.Dst.String() {
-			continue
-		}
-		if err := handle.RouteDel(route); err != nil && !errors.Is(err, unix.ESRCH) {
-			return fmt.Errorf("deleting the second local route of %s: %w", route.Src, err)
-		}
-	}
-	return nil
-}
-
-// localRoute looks up the local route of an IPv4 address on one link, without dumping the table.
-func (l *Links) localRoute(link netlink.Link, addr netip.Addr) (netlink.Route, bool, error) {
-	routes, err := l.ns.Route.RouteGetWithOptions(net.IP(addr.AsSlice()), &netlink.RouteGetOptions{
-		OifIndex: link.Attrs().Index,
-		FIBMatch: true,
-	})
-	if errors.Is(err, unix.EHOSTUNREACH) || errors.Is(err, unix.ENETUNREACH) {
-		return netlink.Route{}, false, nil
-	}
-	if err != nil {
-		return netlink.Route{}, false, fmt.Errorf("looking up the local route: %w", err)
-	}
-	for _, r := range routes {
-		exact := r.Dst != nil && FromIP(r.Dst.IP.To4()) == addr
-		if exact && r.Type == unix.RTN_LOCAL && r.LinkIndex == link.Attrs().Index {
-			// Without policy rules the kernel merges the local and main tables, and reports main.
-			r.Table = unix.RT_TABLE_LOCAL
-			return r, true, nil
-		}
-	}
-	return netlink.Route{}, false, nil
-}
-
-// sourceOf returns the custom source of a local route, or zero if it has the default, addr itself.
-func sourceOf(route netlink.Route, addr netip.Addr) netip.Addr {
-	if source := FromIP(route.Src.To4()); source != addr {
-		return source
-	}
-	return netip.Addr{}
+	return l.deleteLocalRoutes(link, addr)
 }
 
 // ReadAddress reads a VIP and reports whether it exists. An IPv4 address without its local route
 // counts as missing, so that the caller repairs it by adding it again.
-func (l *Links) ReadAddress(k netstate.AddressKey, find Finder) (netstate.Address, bool, error) {
+func (l *Links) ReadAddress(ctx context.Context, k netstate.AddressKey, find Finder) (netstate.Address, bool, error) {
 	link, err := find(k.Link)
 	if errors.Is(err, ErrNoLink) {
 		return netstate.Address{}, false, nil
@@ -246,7 +137,7 @@ func (l *Links) ReadAddress(k netstate.AddressKey, find Finder) (netstate.Addres
 		}
 		return netstate.Address{}, found, err
 	}
-	route, found, err := l.localRoute(link, k.Addr)
+	route, found, err := l.localRoute(ctx, link, k.Addr)
 	if err != nil || !found {
 		return netstate.Address{}, false, err
 	}

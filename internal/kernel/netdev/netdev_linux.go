@@ -17,13 +17,10 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
-	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 // ErrNoLink means that a network interface does not exist.
 var ErrNoLink = errors.New("no such network interface")
-
-var moduleDummy = kmod.Missing{Name: "dummy", Feature: "the device that holds the VIPs: the director forwards nothing"}
 
 // Links manages the interfaces of one network namespace. It is safe for concurrent use.
 type Links struct {
@@ -39,6 +36,8 @@ type Links struct {
 	uplinks   atomic.Pointer[map[string]bool]
 	converted atomic.Bool
 	foreign   foreignVIPs
+	// upDummy is the index of netstate.DummyLink when EnsureDummy last found it up.
+	upDummy atomic.Int64
 }
 
 // New returns the interfaces of ns. WatchLink ignores the addresses for which isVIP, which may be
@@ -88,7 +87,7 @@ func (l *Links) Link(ctx context.Context, name string) (Link, error) {
 		Name:    attrs.Name,
 		Index:   attrs.Index,
 		Kind:    link.Type(),
-		Up:      attrs.RawFlags&unix.IFF_UP != 0,
+		Up:      isUp(link),
 		Running: attrs.RawFlags&unix.IFF_RUNNING != 0,
 		MAC:     slices.Clone(attrs.HardwareAddr),
 		MTU:     attrs.MTU,
@@ -171,35 +170,6 @@ func (l *Links) Delete(name string) error {
 		return err
 	}
 	return l.ns.Route.LinkDel(link)
-}
-
-// EnsureDummy creates netstate.DummyLink and brings it up.
-func (l *Links) EnsureDummy() error {
-	attrs := netlink.NewLinkAttrs()
-	attrs.Name = netstate.DummyLink
-	if err := l.Add(&netlink.Dummy{LinkAttrs: attrs}, moduleDummy); err != nil {
-		return err
-	}
-	link, err := l.ByName(netstate.DummyLink)
-	if err != nil {
-		return err
-	}
-	if link.Type() != "dummy" {
-		return fmt.Errorf("%w: the interface exists and is a %s", netns.ErrUnsupported, link.Type())
-	}
-	if link.Attrs().Flags&unix.IFF_UP != 0 {
-		return nil
-	}
-	// IN6_ADDR_GEN_MODE_NONE suppresses the link-local address. A kernel without IPv6 rejects it.
-	const addrGenModeNone = 1
-	err = l.ns.Route.LinkSetIP6AddrGenMode(link, addrGenModeNone)
-	if err != nil && !netns.IsErrno(err, unix.EAFNOSUPPORT, unix.EOPNOTSUPP) {
-		return err
-	}
-	if err := l.ns.Route.LinkSetUp(link); err != nil {
-		return err
-	}
-	return deleteShadowedRoutes(l.ns.Dumps, link)
 }
 
 // ByName returns a link, or an error that wraps ErrNoLink.

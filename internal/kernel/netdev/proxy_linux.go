@@ -89,13 +89,13 @@ func (l *Links) Proxies(ctx context.Context, vips map[netip.Addr]struct{}) (map[
 
 // convertProxies gives the IPv6 VIPs of an announcement interface the form that usesProxy selects.
 // It adds the new form before it deletes the old one.
-func (l *Links) convertProxies(link netlink.Link, addresses, proxies []netip.Addr) error {
+func (l *Links) convertProxies(ctx context.Context, link netlink.Link, addresses, proxies []netip.Addr) error {
 	for _, addr := range slices.Concat(addresses, proxies) {
 		k := netstate.AddressKey{Link: link.Attrs().Name, Addr: addr}
 		if !mayBeProxy(k) {
 			continue
 		}
-		err := l.applyAddress(netstate.AddressChange{Verb: netstate.Add, Entry: k})
+		err := l.applyAddress(ctx, netstate.AddressChange{Verb: netstate.Add, Entry: k})
 		switch {
 		case err != nil:
 		case l.usesProxy(k):

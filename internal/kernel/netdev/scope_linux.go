@@ -58,7 +58,7 @@ func (l *Links) convertVIPs(ctx context.Context, uplinks []string) error {
 			return err
 		}
 		index := link.Attrs().Index
-		if err := l.convertProxies(link, addresses.Copies[index], proxies[index]); err != nil {
+		if err := l.convertProxies(ctx, link, addresses.Copies[index], proxies[index]); err != nil {
 			return err
 		}
 	}
