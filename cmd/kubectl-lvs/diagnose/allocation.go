@@ -62,6 +62,11 @@ func unallocated(state *cluster.State, q Query, service *corev1.Service, hasPort
 
 func withoutAddress(state *cluster.State, service *corev1.Service, c metav1.Condition) finding {
 	f := failure(c.Reason, "%s", c.Message)
+	if awaitsRelease(service, c) {
+		return f.fix(sectionNoAddress, "If another load balancer, such as kube-vip, has added the address to that node, the Service needs no change: "+
+			"it gets the address once the node releases it. Otherwise request another address. "+
+			"This command lists the other load balancers that still run", "kubectl lvs check")
+	}
 	switch c.Reason {
 	case ipam.ReasonNoRange, ipam.ReasonRangeExhausted, ipam.ReasonRangeUnreachable:
 		return changePool(state, f, "", poolChange{
@@ -72,6 +77,13 @@ func withoutAddress(state *cluster.State, service *corev1.Service, c metav1.Cond
 	default:
 		return f.fix(sectionNoAddress, "Correct the Service", "kubectl -n %s edit service %s", service.Namespace, service.Name)
 	}
+}
+
+// awaitsRelease reports whether a Service is refused an address that it already has, because a node has it too.
+func awaitsRelease(service *corev1.Service, c metav1.Condition) bool {
+	return c.Reason == ipam.ReasonAddressNotAllowed && slices.ContainsFunc(service.Status.LoadBalancer.Ingress, func(existing corev1.LoadBalancerIngress) bool {
+		return strings.Contains(" "+c.Message, " "+existing.IP+" is an address of node ")
+	})
 }
 
 // unhandled covers a Service that has neither a VirtualServer nor a problem in its status.

@@ -50,6 +50,24 @@ func exhausted(s *site) {
 	s.service.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionAddressReady, Status: "False", Reason: ipam.ReasonRangeExhausted}}
 }
 
+func TestServiceThatWaitsForItsAddress(t *testing.T) {
+	refused := func(existing, message string) []change {
+		return []change{pendingService, func(s *site) {
+			s.service.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: existing}}
+			s.service.Status.Conditions = []metav1.Condition{
+				{Type: v1alpha1.ConditionAddressReady, Status: "False", Reason: ipam.ReasonAddressNotAllowed, Message: message},
+			}
+		}}
+	}
+	const cause, onNode = "AddressNotAllowed", "192.0.2.12 is an address of node n1"
+	wantResults(t, []siteCase{
+		{"kube-vip has it", refused("192.0.2.12", onNode+"; the Service waits for this address"), cause, "the Service needs no change"},
+		{"another address is requested", refused("192.0.2.1", onNode), cause, "Correct the Service"},
+		{"a new Service requests it", refused("", onNode), cause, "Correct the Service"},
+		{"a VirtualServer has it", refused("192.0.2.12", "192.0.2.12 is used by VirtualServer shop/db"), cause, "Correct the Service"},
+	})
+}
+
 func TestChartsPoolIsChangedThroughValues(t *testing.T) {
 	selectsNodes := func(s *site) { s.vs.Spec.NodeSelector = &metav1.LabelSelector{} }
 	for _, tc := range []struct {
