@@ -47,21 +47,14 @@ func TestManagerChangesOnlyItsNodeLabels(t *testing.T) {
 	networks := map[string][]netip.Prefix{}
 	for name, network := range map[string]string{"far": "198.51.100.0/24", "lb-1": "192.0.2.0/24", "lb-2": "192.0.2.0/24"} {
 		networks[name] = []netip.Prefix{netip.MustParsePrefix(network)}
-		node := newNode(name, corev1.ConditionTrue, time.Hour)
-		status := node.Status
-		if err := s.Client.Create(t.Context(), &node); err != nil {
-			t.Fatal(err)
-		}
-		node.Status = status
-		if err := s.Client.Status().Update(t.Context(), &node); err != nil {
-			t.Fatal(err)
-		}
+		createNode(t, s, name)
 	}
 	rights := rest.CopyConfig(s.Config)
 	rights.Impersonate = rest.ImpersonationConfig{
 		UserName: "system:serviceaccount:" + namespace + ":lvs-operator-manager", Groups: []string{"system:authenticated", "system:serviceaccounts"},
 	}
 	wantOtherChangesDenied(t, rights, s)
+	t.Run("excluded standby", func(t *testing.T) { wantExcludedStandby(t, rights, s, networks) })
 	mgr, err := manager.New(rights, manager.Options{Scheme: s.Scheme, Metrics: server.Options{BindAddress: "0"}})
 	if err != nil {
 		t.Fatal(err)
@@ -95,6 +88,19 @@ func TestManagerChangesOnlyItsNodeLabels(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantLabeled(t, nodes, has)
+}
+
+func createNode(t *testing.T, s *apiserver.Server, name string, change ...func(*corev1.Node)) {
+	t.Helper()
+	node := newNode(name, corev1.ConditionTrue, time.Hour, change...)
+	status := node.Status
+	if err := s.Client.Create(t.Context(), &node); err != nil {
+		t.Fatal(err)
+	}
+	node.Status = status
+	if err := s.Client.Status().Update(t.Context(), &node); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // wantLabeled waits until exactly the given nodes are labeled. It records each node's state in has.
