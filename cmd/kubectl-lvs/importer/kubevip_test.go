@@ -84,7 +84,7 @@ func TestKubeVIPWorkloads(t *testing.T) {
 		"only its class":       {kubeVIP("svc_enable=true lb_class_only=true lb_class_name=own") + ranges, 0, `- own\n  withoutClass: false`},
 		"strict class":         {kubeVIP("svc_enable=true lb_class_legacy_handling=false") + ranges, 0, `withoutClass: false`},
 		"beside MetalLB":       {addressPool + pod, 1, `controlPlane.address=10.0.0.9.*error: [^\n]*--output values.*kind: DirectorPool`},
-		"name that both use":   {strings.Replace(addressPool, "name: a", "name: services", 1) + ranges, 0, `renamed.*name: services-2`},
+		"name that both use":   {strings.Replace(addressPool, "name: a", "name: services", 1) + ranges, 0, `renamed.*lvs-operator.io/range=services-2.*name: services-2`},
 		"embedded in a string": {addressPool + namedConfigMap("files", fmt.Sprintf("pod: %q", pod)), 1, `embeds`},
 	})
 }

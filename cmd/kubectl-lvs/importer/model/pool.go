@@ -79,7 +79,8 @@ func (b *builder) appendRules(rules []v1alpha1.AllowRule, c *Config, chart Chart
 	}
 	for _, rule := range c.Pool.Allow {
 		if name := FreeName(rule.Name, taken); name != rule.Name {
-			b.Warnf(c.Pos, "the range %s is renamed to %s, because its name is taken", rule.Name, name)
+			b.Warnf(c.Pos, "the range %s is renamed to %s, because its name is taken; "+
+				"a Service that requests it by name needs the annotation %s=%[2]s", rule.Name, name, v1alpha1.AnnotationRange)
 			rule.Name = name
 		}
 		rules = append(rules, rule)
