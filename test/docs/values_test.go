@@ -1,6 +1,8 @@
 package docs
 
 import (
+	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -72,7 +74,9 @@ func TestOneInstallationIsRecommended(t *testing.T) {
 
 // recommendedValues differ from the defaults, which must stay as they were released.
 const recommendedValues = `flowCache: {enabled: true}          # Open flows cost less CPU.
-services: {internalClients: Auto}   # Pods and nodes use kube-proxy where they can.
+services:
+  internalClients: Auto             # Pods and nodes use kube-proxy where they can.
+  excludedStandby: true             # A control plane node can be the standby. Prepare its firewall.
 pool:
   ipvs: {tcpTimeout: 3h}            # Outlasts the 2 hours before a TCP keepalive.
 `
@@ -98,9 +102,11 @@ func TestOneSetOfValuesIsRecommended(t *testing.T) {
 	}
 	checklist := read(t, "docs/guides/production.md")
 	advice := read(t, "cmd/kubectl-lvs/preflight/advice.go")
-	for _, match := range regexp.MustCompile(`(\w+): \{(\w+): (\w+)\}`).FindAllStringSubmatch(recommendedValues, -1) {
-		name := match[1] + "." + match[2]
-		value := match[3]
+	var values map[string]any
+	if err := yaml.UnmarshalStrict([]byte(recommendedValues), &values); err != nil {
+		t.Fatal(err)
+	}
+	for name, value := range flattenValues("", values) {
 		if !regexp.MustCompile(name + "` \\| \\[?`" + value + "`").MatchString(checklist) {
 			t.Errorf("the checklist does not set %s to %s", name, value)
 		}
@@ -108,6 +114,19 @@ func TestOneSetOfValuesIsRecommended(t *testing.T) {
 			t.Errorf("kubectl lvs check does not advise %s for %s", value, name)
 		}
 	}
+}
+
+// flattenValues returns the values by their dotted names.
+func flattenValues(prefix string, values map[string]any) map[string]string {
+	flat := map[string]string{}
+	for key, value := range values {
+		if nested, isMap := value.(map[string]any); isMap {
+			maps.Copy(flat, flattenValues(prefix+key+".", nested))
+		} else {
+			flat[prefix+key] = fmt.Sprint(value)
+		}
+	}
+	return flat
 }
 
 // Applying such a manifest would replace spec.allow, and with it the reader's ranges.

@@ -31,7 +31,7 @@ const exampleVIP = "192.168.11.200"
 var pluginNodes = []string{director1, director2}
 
 // recommendedValues are those of the README.
-var recommendedValues = []string{cacheValue, "services.internalClients=Auto", "pool.ipvs.tcpTimeout=3h"}
+var recommendedValues = []string{cacheValue, "services.internalClients=Auto", "services.excludedStandby=true", "pool.ipvs.tcpTimeout=3h"}
 
 var defaultValues = flag.Bool("default-values", false, "test the network plugins with the chart's defaults instead of the recommended values")
 

@@ -15,7 +15,9 @@ monitoring:
   labels: {release: kube-prometheus-stack}
 
 flowCache: {enabled: true}          # Open flows cost less CPU.
-services: {internalClients: Auto}   # Pods and nodes use kube-proxy where they can.
+services:
+  internalClients: Auto             # Pods and nodes use kube-proxy where they can.
+  excludedStandby: true             # A control plane node can be the standby. Prepare its firewall.
 pool:
   ipvs: {tcpTimeout: 3h}            # Outlasts the 2 hours before a TCP keepalive.
   bgp:

@@ -20,7 +20,9 @@ const valuesHeading = "# Values for the lvs-operator chart. Merge them into your
 const valuesAdvice = `
 # Also recommended. Merge them into the keys above, because Helm uses only the last of two equal keys:
 # flowCache: {enabled: true}          # Open flows cost less CPU.
-# services: {internalClients: Auto}   # Pods and nodes use kube-proxy where they can.
+# services:
+#   internalClients: Auto             # Pods and nodes use kube-proxy where they can.
+#   excludedStandby: true             # A control plane node can be the standby. Prepare its firewall.
 # pool:
 #   ipvs: {tcpTimeout: 3h}            # Outlasts the 2 hours before a TCP keepalive.
 `

@@ -85,6 +85,11 @@ func componentItems(f *Facts, in *Installation) []checklistItem {
 			when(in.LacksPrometheusRule, namespace),
 		},
 		{
+			"services.excludedStandby", "set it to true, so that a node that is excluded from load balancers can be the standby " +
+				"of a lone director; open the firewalls of those nodes first",
+			when(f.excludesSomeNodes() && in.runsWithout(cluster.Manager, "--excluded-standby"), "the manager"),
+		},
+		{
 			"services.withoutClass", "set it to true, or Services without a loadBalancerClass stay pending",
 			when(slices.ContainsFunc(f.Services.Value.Items, isPending) && in.runsWithout(cluster.Manager, "--services-without-class"), "the manager"),
 		},

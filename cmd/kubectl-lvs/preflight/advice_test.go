@@ -67,6 +67,13 @@ func virtualNodes(s site) {
 	s.Nodes.Value.Items = []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{hypervisorLabel: "true"}}}}
 }
 
+func ordinaryNode(s site) { s.Nodes.Value.Items = append(s.Nodes.Value.Items, corev1.Node{}) }
+
+func excludedNode(s site) {
+	labels := map[string]string{corev1.LabelNodeExcludeBalancers: ""}
+	s.Nodes.Value.Items = append(s.Nodes.Value.Items, corev1.Node{ObjectMeta: metav1.ObjectMeta{Labels: labels}})
+}
+
 func policyFrom(peer networkingv1.NetworkPolicyPeer) func(site) {
 	rules := []networkingv1.NetworkPolicyIngressRule{{From: []networkingv1.NetworkPolicyPeer{peer}}}
 	return func(s site) {
@@ -96,6 +103,10 @@ func TestAdvise(t *testing.T) {
 		{changes{func(s site) { s.in.LacksPodMonitor = true }}, "monitoring.podMonitor"},
 		{changes{func(s site) { s.in.LacksPrometheusRule = true }}, "monitoring.prometheusRule"},
 		{changes{func(s site) { s.manager.Args = s.manager.Args[1:] }}, "services.withoutClass"},
+		{changes{ordinaryNode, excludedNode}, "services.excludedStandby"},
+		{changes{ordinaryNode, excludedNode, func(s site) { s.manager.Args = append(s.manager.Args, "--excluded-standby") }}, ""},
+		{changes{ordinaryNode, ordinaryNode}, ""},
+		{changes{excludedNode, excludedNode}, ""},
 		{changes{ofService, byLabel}, "services.internalClients"},
 		{changes{ofService, byLabel, ciliumProxy}, ""},
 		{changes{ofService, byLabel, func(s site) { s.manager.Args = append(s.manager.Args, "--internal-clients=ClusterProxy") }}, ""},

@@ -21,6 +21,13 @@ func isExcluded(node corev1.Node) bool {
 	return excluded
 }
 
+// excludesSomeNodes reports whether services.excludedStandby can have an effect. If all nodes are excluded, the manager
+// chooses a standby without it.
+func (f *Facts) excludesSomeNodes() bool {
+	nodes := f.Nodes.Value.Items
+	return slices.ContainsFunc(nodes, isExcluded) && slices.ContainsFunc(nodes, func(node corev1.Node) bool { return !isExcluded(node) })
+}
+
 // standbys warns of each pool with one director among several nodes. Before the installation, it predicts the manager's choice.
 func (f *Facts) standbys() (warnings []Result) {
 	nodes := f.usableNodes()
