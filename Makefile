@@ -205,6 +205,10 @@ test-rig-ci-1 test-rig-ci-2 test-rig-ci-3: test-rig-ci-%:
 test-counts: ## Compare the frames, API writes, watch traffic and memory of two simulated clusters, without emulation. PRODUCT works as for e2e.
 	$(NATIVE) -skip ^TestBench -args $(NATIVE_FLAGS)
 
+.PHONY: test-host-ports
+test-host-ports: ## Compare the host port conflicts of check and why with the real portmap plugin and kube-proxy, without emulation.
+	$(RIG) -timeout 20m -v ./test/native/portmap
+
 .PHONY: test-smoke
 test-smoke: ## Follow the README on two real kubelets: install, serve a Service through a power cut, and uninstall.
 	$(E2E) $(call lab_timeout,30) -v -run TestSmoke ./test/e2e -args $(LAB_FLAGS) -product '$(PRODUCT)'
