@@ -63,9 +63,10 @@ func unallocated(state *cluster.State, q Query, service *corev1.Service, hasPort
 func withoutAddress(state *cluster.State, service *corev1.Service, c metav1.Condition) finding {
 	f := failure(c.Reason, "%s", c.Message)
 	if awaitsRelease(service, c) {
-		return f.fix(sectionNoAddress, "If another load balancer, such as kube-vip, has added the address to that node, the Service needs no change: "+
-			"it gets the address once the node releases it. Otherwise request another address. "+
-			"This command lists the other load balancers that still run", "kubectl lvs check")
+		const remedy = "If another load balancer, such as kube-vip, has added the address to that node, the Service needs no change: " +
+			"it gets the address once the node releases it. Otherwise request another address. " +
+			"This command lists the other load balancers that still run"
+		return f.fix(sectionNoAddress, remedy, "kubectl lvs check")
 	}
 	switch c.Reason {
 	case ipam.ReasonNoRange, ipam.ReasonRangeExhausted, ipam.ReasonRangeUnreachable:
@@ -81,9 +82,10 @@ func withoutAddress(state *cluster.State, service *corev1.Service, c metav1.Cond
 
 // awaitsRelease reports whether a Service is refused an address that it already has, because a node has it too.
 func awaitsRelease(service *corev1.Service, c metav1.Condition) bool {
-	return c.Reason == ipam.ReasonAddressNotAllowed && slices.ContainsFunc(service.Status.LoadBalancer.Ingress, func(existing corev1.LoadBalancerIngress) bool {
+	isOnNode := func(existing corev1.LoadBalancerIngress) bool {
 		return strings.Contains(" "+c.Message, " "+existing.IP+" is an address of node ")
-	})
+	}
+	return c.Reason == ipam.ReasonAddressNotAllowed && slices.ContainsFunc(service.Status.LoadBalancer.Ingress, isOnNode)
 }
 
 // unhandled covers a Service that has neither a VirtualServer nor a problem in its status.
