@@ -14,6 +14,8 @@ export GOGC        ?= 300
 export LVS_KERNEL  := $(KERNEL)
 # KUBERNETES=pinned builds the newest Kubernetes from source. The default is a prebuilt one.
 export LVS_KUBERNETES := $(KUBERNETES)
+# STORE=kine gives the rig kine with SQLite, the default store of K3s, instead of etcd.
+export LVS_STORE := $(STORE)
 # ARCH=arm64 selects the guests of these targets.
 test-kernel test-rig: export LVS_ARCH := $(ARCH)
 
@@ -180,7 +182,7 @@ test-new-kernel: ## Run the tests of test-kernel with Debian's newest kernel.
 	@$(MAKE) test-kernel KERNEL=new
 
 .PHONY: test-rig
-test-rig: ## Run the short scenarios with real directors in one guest. RUN=PATTERN selects tests, long ones too, and SKIP=PATTERN omits some. KERNEL=6.1, 6.12 or new selects the kernel. FLOW_CACHE=1 enables the cache, also for robustness. VIRTUAL_TIME=1 keeps a slow host from starving the guest.
+test-rig: ## Run the short scenarios with real directors in one guest. RUN=PATTERN selects tests, long ones too, and SKIP=PATTERN omits some. KERNEL=6.1, 6.12 or new selects the kernel, and STORE=kine replaces etcd. FLOW_CACHE=1 enables the cache, also for robustness. VIRTUAL_TIME=1 keeps a slow host from starving the guest.
 	$(RIG) -timeout $(if $(VIRTUAL_TIME),$(VIRTUAL_TIMEOUT),40m) $(if $(RUN),-v -run '$(RUN)') $(if $(SKIP),-skip '$(SKIP)') ./test/rig -args $(if $(RUN),-all) \
 	  $(if $(FLOW_CACHE),-flow-cache) $(if $(VIRTUAL_TIME),-virtual-time) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 
@@ -219,7 +221,7 @@ robustness: ## Inject random faults on the rig: SEED=1 FOR=10m. SITE=bond,firewa
 	  $(if $(FLOW_CACHE),-flow-cache) $(if $(SITE),-site $(SITE)) $(if $(RACKS),-racks) $(if $(SHRINK),-shrink) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 
 .PHONY: robustness-lifecycle
-robustness-lifecycle: ## Replace pods, nodes, objects and etcd under traffic on the rig: SEED=1 FOR=10m. EVENTS=move-pod,reboot-node selects events, COMPARE=false omits the comparison of kernels, LOGS=1 prints all logs.
+robustness-lifecycle: ## Replace pods, nodes, objects and etcd under traffic on the rig: SEED=1 FOR=10m. EVENTS=move-pod,reboot-node selects events, COMPARE=false omits the comparison of kernels, STORE=kine replaces etcd, LOGS=1 prints all logs.
 	$(call lifecycle,TestLifecycle)
 
 .PHONY: robustness-twins

@@ -17,8 +17,10 @@ import (
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -37,16 +39,20 @@ const (
 	disabledPlugins = "ServiceAccount,TaintNodesByCondition"
 )
 
-// apiServer is etcd and kube-apiserver on the loopback interface, and an HTTP endpoint through
+// apiServer is a store and kube-apiserver on the loopback interface, and an HTTP endpoint through
 // which the guest stops and starts kube-apiserver.
 type apiServer struct {
 	dir, port, etcdPort string
 	// tokens maps the users of network.Kubeconfig to their bearer tokens.
 	tokens  map[string]string
 	control net.Listener
+	// kinePath is the program that replaces etcd, or "".
+	kinePath string
 
 	mu          sync.Mutex
 	environment *envtest.Environment
+	store       store
+	admin       client.Client
 	stopped     bool
 	replicas    [len(network.APIReplicas)]replica
 }
@@ -111,15 +117,17 @@ func (s *apiServer) start(ctx context.Context, assets, product, kubeletPort stri
 		return objects.Client{}, err
 	}
 	s.environment = &envtest.Environment{
-		ControlPlane: envtest.ControlPlane{APIServer: server, Etcd: &envtest.Etcd{DataDir: filepath.Join(s.dir, "etcd")}}, BinaryAssetsDirectory: assets,
+		ControlPlane: envtest.ControlPlane{APIServer: server}, BinaryAssetsDirectory: assets,
 		CRDDirectoryPaths: []string{filepath.Join(product, "config", "crd")}, ErrorIfCRDPathMissing: true,
 		CRDInstallOptions:        envtest.CRDInstallOptions{MaxTime: startTimeout},
 		ControlPlaneStartTimeout: startTimeout, ControlPlaneStopTimeout: startTimeout,
 	}
-	s.environment.ControlPlane.Etcd.URL = &url.URL{Scheme: "http", Host: "127.0.0.1:" + s.etcdPort}
-	// A slow disk would delay each write of a Lease.
-	s.environment.ControlPlane.Etcd.Configure().Set("unsafe-no-fsync", "true").Set("snapshot-count", neverTruncate)
-	if _, err := s.environment.Start(); err != nil {
+	server.EtcdURL = &url.URL{Scheme: "http", Host: "127.0.0.1:" + s.etcdPort}
+	startControlPlane := s.startWithEtcd
+	if s.kinePath != "" {
+		startControlPlane = s.startWithKine
+	}
+	if err := startControlPlane(server); err != nil {
 		return objects.Client{}, fmt.Errorf("starting the API server: %w", err)
 	}
 	if err := os.WriteFile(s.kubeconfig(), s.environment.KubeConfig, 0o600); err != nil {
@@ -128,12 +136,42 @@ func (s *apiServer) start(ctx context.Context, assets, product, kubeletPort stri
 	go func() { _ = (&http.Server{Handler: s, ReadHeaderTimeout: time.Minute}).Serve(s.control) }()
 	connected, err := api.Connect(s.kubeconfig())
 	if err == nil {
+		s.admin = connected
 		err = connected.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: objects.Namespace}})
 	}
 	if err == nil {
 		err = s.installRBAC(ctx, filepath.Join(assets, "kubectl"), product)
 	}
 	return objects.Client{WithWatch: connected}, err
+}
+
+func (s *apiServer) startWithEtcd(server *envtest.APIServer) error {
+	process := &envtest.Etcd{DataDir: filepath.Join(s.dir, "etcd"), URL: server.EtcdURL}
+	// A slow disk would delay each write of a Lease.
+	process.Configure().Set("unsafe-no-fsync", "true").Set("snapshot-count", neverTruncate)
+	s.store, s.environment.ControlPlane.Etcd = etcd{process}, process
+	_, err := s.environment.Start()
+	return err
+}
+
+// startWithKine starts both processes itself, because envtest waits for etcd's /health, which kine lacks.
+func (s *apiServer) startWithKine(server *envtest.APIServer) error {
+	s.store = &kine{program: s.kinePath, dir: s.dir, address: server.EtcdURL.Host}
+	if err := s.store.Start(); err != nil {
+		return err
+	}
+	server.Path = filepath.Join(s.environment.BinaryAssetsDirectory, "kube-apiserver")
+	server.StartTimeout, server.StopTimeout = startTimeout, startTimeout
+	if err := server.Start(); err != nil {
+		return err
+	}
+	admin, err := s.environment.AddUser(envtest.User{Name: "admin", Groups: []string{"system:masters"}}, &rest.Config{QPS: -1})
+	if err != nil {
+		return err
+	}
+	s.environment.Config, s.environment.UseExistingCluster = admin.Config(), new(true)
+	_, err = s.environment.Start()
+	return err
 }
 
 func (s *apiServer) tokenFile() []byte {
@@ -197,7 +235,7 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/start" && s.stopped:
 		s.stopped, err = false, server.Start()
 	case strings.Count(r.URL.Path, "/") > 1:
-		err = s.controlReplicas(r.URL.Path)
+		err = s.controlReplicas(r.Context(), r.URL.Path)
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -214,5 +252,6 @@ func (s *apiServer) close() error {
 	if s.environment == nil {
 		return nil
 	}
-	return s.environment.Stop()
+	// envtest does not stop what startWithKine has started. Stopping a process twice is harmless.
+	return errors.Join(s.environment.ControlPlane.APIServer.Stop(), s.store.Stop(), s.environment.Stop())
 }

@@ -1,13 +1,14 @@
 package rig
 
 import (
+	"context"
 	"fmt"
 	"os/exec"
 	"path/filepath"
 	"strings"
 )
 
-// replica is a further kube-apiserver on the same etcd, without anonymous access. It runs only on request.
+// replica is a further kube-apiserver on the same store, without anonymous access. It runs only on request.
 type replica struct {
 	port    string
 	process *exec.Cmd
@@ -40,7 +41,7 @@ func (r *replica) kill() {
 }
 
 // controlReplicas handles the paths /replica/N/start, /replica/N/kill, and those below /etcd.
-func (s *apiServer) controlReplicas(path string) error {
+func (s *apiServer) controlReplicas(ctx context.Context, path string) error {
 	for i := range s.replicas {
 		switch strings.TrimPrefix(path, fmt.Sprint("/replica/", i)) {
 		case "/start":
@@ -49,15 +50,15 @@ func (s *apiServer) controlReplicas(path string) error {
 			s.replicas[i].kill()
 		}
 	}
-	switch etcd := s.environment.ControlPlane.Etcd; path {
+	switch path {
 	case "/etcd/stop":
-		return etcd.Stop()
+		return s.store.Stop()
 	case "/etcd/start":
-		return etcd.Start()
+		return s.store.Start()
 	case "/etcd/save":
-		return s.saveEtcd()
+		return s.saveStore(ctx)
 	case "/etcd/restore":
-		return s.restoreEtcd()
+		return s.restoreStore()
 	default:
 		return nil
 	}

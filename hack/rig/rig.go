@@ -91,6 +91,10 @@ func Start(ctx context.Context, config Config) (_ *Rig, err error) {
 	if config.Product, err = filepath.Abs(cmp.Or(config.Product, tools.Root)); err != nil {
 		return nil, err
 	}
+	withKine, err := usesKine(os.Getenv("LVS_STORE"), config.Native)
+	if err != nil {
+		return nil, err
+	}
 	r := &Rig{}
 	if r.Dir, err = os.MkdirTemp("", "lvs-rig-"); err != nil {
 		return nil, err
@@ -111,6 +115,12 @@ func Start(ctx context.Context, config Config) (_ *Rig, err error) {
 		assets, err := tools.Assets(starting)
 		if err != nil {
 			return err
+		}
+		if withKine {
+			if r.apiServer.kinePath, err = tools.Ensure(starting, "kine"); err != nil {
+				return err
+			}
+			fmt.Fprintln(config.Progress, "the store is kine with SQLite")
 		}
 		r.Kubectl = filepath.Join(assets, "kubectl")
 		r.API, err = r.apiServer.start(starting, assets, config.Product, portOf(r.kubelet.Listener))

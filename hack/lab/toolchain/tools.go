@@ -109,6 +109,8 @@ func plainTools() []tool {
 			// golangci-lint with the Kubernetes API linter added.
 			"sigs.k8s.io/kube-api-linter/cmd/golangci-lint-kube-api-linter",
 		},
+		// Without cgo, kine uses a translation of SQLite to Go, so it needs no C compiler.
+		"kine": {"github.com/k3s-io/kine"},
 		"release": {
 			"github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod",
 			"github.com/goreleaser/nfpm/v2/cmd/nfpm",
