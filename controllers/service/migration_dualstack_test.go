@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -113,5 +114,46 @@ func TestAwaitedAddressStaysUntilItsSuccessorIsAnnounced(t *testing.T) {
 		if after := s.statusAddresses("web"); !slices.Contains(before, "2001:db8::77") || slices.Contains(after, "2001:db8::77") {
 			t.Errorf("with %s, the status has %v before the announcement and %v after it", key, before, after)
 		}
+	}
+}
+
+// settleAnnouncing reconciles Services while directors announce only the given address.
+func (s *fixture) settleAnnouncing(addr string, names ...string) {
+	s.paused = true
+	s.settle(names...)
+	for _, server := range s.servers() {
+		if string(server.Spec.Addresses[0]) != addr {
+			continue
+		}
+		server.Status.Addresses = []v1alpha1.AddressStatus{{Address: addr, Director: "lb-1"}}
+		if err := s.api.Status().Update(s.t.Context(), &server); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	s.settle(names...)
+}
+
+func TestKeptAddressDoesNotCountAsAnnounced(t *testing.T) {
+	s := newFixture(t, "192.0.2.10-192.0.2.13", "2001:db8::10-2001:db8::13")
+	proxied := func(service *corev1.Service) {
+		for i := range service.Status.LoadBalancer.Ingress {
+			service.Status.LoadBalancer.Ingress[i].IPMode = new(corev1.LoadBalancerIPModeProxy)
+		}
+	}
+	request := annotated(v1alpha1.AnnotationAddresses, "192.0.2.12,2001:db8::12")
+	s.create(web("web", existing("192.0.2.12", "2001:db8::77"), proxied, preferDualStack, request))
+	s.settleAnnouncing("192.0.2.12", "web")
+	if meta.IsStatusConditionTrue(s.service("web").Status.Conditions, v1alpha1.ConditionAddressReady) {
+		t.Error("AddressReady is True, but no director announces an IPv6 address")
+	}
+}
+
+func TestAddressThatAnotherServiceCanGetIsNotKept(t *testing.T) {
+	s := newFixture(t, "192.0.2.10-192.0.2.13", "2001:db8::10-2001:db8::13")
+	request := annotated(v1alpha1.AnnotationAddresses, "192.0.2.12,2001:db8::12")
+	s.create(web("web", existing("192.0.2.12", "2001:db8::10"), preferDualStack, request))
+	s.settleAnnouncing("192.0.2.12", "web")
+	if got := s.statusAddresses("web"); slices.Contains(got, "2001:db8::10") {
+		t.Errorf("the status has %v, although no claim protects 2001:db8::10", got)
 	}
 }

@@ -125,7 +125,11 @@ func (view *serviceView) announced() []netip.Addr {
 		return view.published()
 	}
 	return slices.DeleteFunc(view.published(), func(addr netip.Addr) bool {
-		return view.ipMode(addr) == corev1.LoadBalancerIPModeVIP && announcingDirector(view.servers[addr], addr) == ""
+		server := view.servers[addr]
+		if server == nil {
+			return true // The entry is an existing address that the Service keeps for now.
+		}
+		return view.ipMode(addr) == corev1.LoadBalancerIPModeVIP && announcingDirector(server, addr) == ""
 	})
 }
 

@@ -67,9 +67,11 @@ func (a Allocator) otherFamily(s *Service, published []netip.Addr) (kept, abando
 }
 
 // hasSuccessor reports whether a Service holds another address of the same family, which replaces addr once it is announced.
+// It is false for an address inside the ranges, which another Service could get while this one still lists it.
 func (a Allocator) hasSuccessor(s *Service, addr netip.Addr) bool {
 	held := ofFamily(a.HeldBy(s.Service), FamilyOf(addr))
-	return len(held) > 0 && !slices.Contains(held, addr)
+	offered, _ := a.allowed(s.Service, addr)
+	return len(held) > 0 && !slices.Contains(held, addr) && !offered
 }
 
 // replacement returns a warning if addr will replace an existing address in the Service's status.
