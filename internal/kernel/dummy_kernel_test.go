@@ -95,7 +95,6 @@ func TestVIPsOfANewNodeAreNotListedAsItsAddresses(t *testing.T) {
 
 func TestADeviceThatIsUpStaysUp(t *testing.T) {
 	l := newLab(t)
-	l.director.SetSysctl("ipv6/conf/all/keep_addr_on_down", "1")
 	want := l.program(guarded, web4+web6)
 	l.director.Up(netstate.DummyLink) // An earlier version does that after a rollback.
 	l.wantForwarded(want)
@@ -105,15 +104,28 @@ func TestADeviceThatIsUpStaysUp(t *testing.T) {
 	prepare(t, l.kernel, guarded)
 	l.wantListed(true)
 	l.wantForwarded(want)
-
-	t.Log("another program sets the device down")
-	l.director.Down(netstate.DummyLink)
-	if err := l.kernel.RepairGuardAndDevice(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	reconcile(t, l.kernel, want)
-	l.wantForwarded(want)
 	l.wantDeleted()
+}
+
+func TestVIPsAreRestoredAfterAnotherProgramSetsTheDeviceDown(t *testing.T) {
+	l := newLab(t)
+	want := l.program(guarded, web4+web6)
+	for _, keep := range []string{"0", "1"} {
+		l.director.SetSysctl("ipv6/conf/all/keep_addr_on_down", keep)
+		for _, restarts := range []bool{false, true} {
+			t.Logf("keep_addr_on_down is %s, and the process restarts: %t", keep, restarts)
+			l.director.Up(netstate.DummyLink)
+			l.director.Down(netstate.DummyLink)
+			if restarts {
+				l.kernel = open(t, l.director)
+				prepare(t, l.kernel, guarded)
+			} else if err := l.kernel.RepairGuardAndDevice(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			reconcile(t, l.kernel, want)
+			l.wantForwarded(want)
+		}
+	}
 }
 
 func TestAVIPThatAnotherDeviceHasToo(t *testing.T) {

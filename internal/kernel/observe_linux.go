@@ -121,7 +121,7 @@ func (c *Client) ObserveAll(ctx context.Context, keys []netstate.Key) ([]netstat
 			return all, fill(errs, 0, err)
 		}
 	}
-	o := observer{addresses: c.Links, services: c.table, guard: entries, find: c.Links.CachingFinder()}
+	o := observer{addresses: c.Links.NewReader(), services: c.table, guard: entries}
 	for i, key := range keys {
 		all[i], errs[i] = o.observe(ctx, indexed[i])
 		if errs[i] == nil {
@@ -133,13 +133,12 @@ func (c *Client) ObserveAll(ctx context.Context, keys []netstate.Key) ([]netstat
 
 // observer reads indexed entries from the kernel during one call of ObserveAll.
 type observer struct {
-	addresses *netdev.Links
+	addresses *netdev.Reader
 	services  interface {
 		Observe(ctx context.Context, k netstate.ServiceKey, expected int, into netstate.Observation) error
 	}
 	// guard holds the entries that the guard table has.
 	guard map[netstate.GuardKey]netstate.Present
-	find  netdev.Finder
 }
 
 func (o observer) observe(ctx context.Context, indexed keyIndex) (netstate.Observation, error) {
@@ -152,7 +151,7 @@ func (o observer) observe(ctx context.Context, indexed keyIndex) (netstate.Obser
 		Order:       map[netstate.ServiceKey][]netstate.DestinationKey{},
 	}
 	for _, k := range indexed.addresses {
-		v, found, err := o.addresses.ReadAddress(ctx, k, o.find)
+		v, found, err := o.addresses.ReadAddress(ctx, k)
 		if err != nil {
 			return netstate.Observation{}, fmt.Errorf("reading %s: %w", k, err)
 		}

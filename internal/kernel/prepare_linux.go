@@ -17,6 +17,8 @@ import (
 func (c *Client) Prepare(ctx context.Context, node netstate.Node) error {
 	c.prepareMu.Lock()
 	defer c.prepareMu.Unlock()
+	// RepairGuardAndDevice does nothing until a call has succeeded.
+	missedRepairs := c.prepared == nil
 	c.prepared = nil
 	if err := ctx.Err(); err != nil {
 		return err
@@ -50,6 +52,11 @@ func (c *Client) Prepare(ctx context.Context, node netstate.Node) error {
 	}
 	if err := c.Links.EnsureDummy(); err != nil {
 		return fmt.Errorf("preparing %s: %w", netstate.DummyLink, err)
+	}
+	if missedRepairs {
+		if err := c.Links.RestoreIPv6Routes(ctx); err != nil {
+			return err
+		}
 	}
 	if err := c.convertVIPs(ctx, node); err != nil {
 		return err

@@ -33,7 +33,10 @@ func (c *Client) RepairGuardAndDevice(ctx context.Context) error {
 	if err := c.Guard.reconcile(ctx); err != nil {
 		return err
 	}
-	return c.Links.EnsureDummy()
+	if err := c.Links.EnsureDummy(); err != nil {
+		return err
+	}
+	return c.Links.RestoreIPv6Routes(ctx)
 }
 
 func (c *Client) applySettings(ctx context.Context, node netstate.Node, repaired func(string)) error {

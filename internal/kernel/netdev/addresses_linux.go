@@ -120,10 +120,21 @@ func (l *Links) deleteAddress(link netlink.Link, addr netip.Addr) error {
 	return l.deleteLocalRoutes(link, addr)
 }
 
+// Reader reads VIPs. It caches links and dumps, so use it from one goroutine and only for one series of reads.
+type Reader struct {
+	links *Links
+	find  Finder
+	// dummyRoutes is nil until a read needs the LocalRoutes of netstate.DummyLink.
+	dummyRoutes map[netip.Addr]netlink.Route
+}
+
+// NewReader returns a Reader that has cached nothing yet.
+func (l *Links) NewReader() *Reader { return &Reader{links: l, find: l.CachingFinder()} }
+
 // ReadAddress reads a VIP and reports whether it exists. An IPv4 address without its local route
 // counts as missing, so that the caller repairs it by adding it again.
-func (l *Links) ReadAddress(ctx context.Context, k netstate.AddressKey, find Finder) (netstate.Address, bool, error) {
-	link, err := find(k.Link)
+func (r *Reader) ReadAddress(ctx context.Context, k netstate.AddressKey) (netstate.Address, bool, error) {
+	link, err := r.find(k.Link)
 	if errors.Is(err, ErrNoLink) {
 		return netstate.Address{}, false, nil
 	}
@@ -131,13 +142,13 @@ func (l *Links) ReadAddress(ctx context.Context, k netstate.AddressKey, find Fin
 		return netstate.Address{}, false, err
 	}
 	if k.Addr.Is6() {
-		found, err := l.hasIPv6(link, k.Addr)
+		found, err := r.links.hasIPv6(link, k.Addr)
 		if err == nil && !found && mayBeProxy(k) {
-			found, err = l.hasProxy(link, k.Addr)
+			found, err = r.links.hasProxy(link, k.Addr)
 		}
 		return netstate.Address{}, found, err
 	}
-	route, found, err := l.localRoute(ctx, link, k.Addr)
+	route, found, err := r.localRoute(ctx, link, k.Addr)
 	if err != nil || !found {
 		return netstate.Address{}, false, err
 	}

@@ -29,7 +29,7 @@ func newLocalRoute(link netlink.Link, addr netip.Addr) netlink.Route {
 // that is zero. It adds the new route before it deletes the old one. The route on
 // netstate.DummyLink must come first, because the first route determines the source.
 func (l *Links) ensureLocalRoute(ctx context.Context, link netlink.Link, addr, source netip.Addr) error {
-	old, found, err := l.localRoute(ctx, link, addr)
+	old, found, err := l.NewReader().localRoute(ctx, link, addr)
 	if err != nil {
 		return err
 	}
@@ -101,14 +101,14 @@ func (l *Links) HasIPv4VIPs(ctx context.Context) bool {
 // The kernel rejects a lookup that names a link which is down. For netstate.DummyLink, localRoute then
 // requests the first route of any link. That is normally ours, because ensureLocalRoute prepends it.
 // It dumps the table only if it is not, as when a new VIP is already on kube-ipvs0.
-func (l *Links) localRoute(ctx context.Context, link netlink.Link, addr netip.Addr) (netlink.Route, bool, error) {
+func (r *Reader) localRoute(ctx context.Context, link netlink.Link, addr netip.Addr) (netlink.Route, bool, error) {
 	index := link.Attrs().Index
 	anyLink := link.Attrs().Name == netstate.DummyLink && !isUp(link)
 	options := &netlink.RouteGetOptions{FIBMatch: true}
 	if !anyLink {
 		options.OifIndex = index
 	}
-	routes, err := l.ns.Route.RouteGetWithOptions(net.IP(addr.AsSlice()), options)
+	routes, err := r.links.ns.Route.RouteGetWithOptions(net.IP(addr.AsSlice()), options)
 	// A prohibit route causes EACCES, and a blackhole route EINVAL.
 	if netns.IsErrno(err, unix.EHOSTUNREACH, unix.ENETUNREACH, unix.EACCES, unix.EINVAL) {
 		return netlink.Route{}, false, nil
@@ -116,20 +116,30 @@ func (l *Links) localRoute(ctx context.Context, link netlink.Link, addr netip.Ad
 	if err != nil {
 		return netlink.Route{}, false, fmt.Errorf("looking up the local route: %w", err)
 	}
-	for _, r := range routes {
-		isLocal := destinationOf(r) == addr && r.Type == unix.RTN_LOCAL
-		if isLocal && r.LinkIndex == index {
+	for _, route := range routes {
+		isLocal := destinationOf(route) == addr && route.Type == unix.RTN_LOCAL
+		if isLocal && route.LinkIndex == index {
 			// Without policy rules the kernel merges the local and main tables, and reports main.
-			r.Table = unix.RT_TABLE_LOCAL
-			return r, true, nil
+			route.Table = unix.RT_TABLE_LOCAL
+			return route, true, nil
 		}
 		if isLocal && anyLink {
-			all, err := l.LocalRoutes(ctx, link)
-			route, found := all[addr]
-			return route, found, err
+			return r.dumpedRoute(ctx, link, addr)
 		}
 	}
 	return netlink.Route{}, false, nil
+}
+
+func (r *Reader) dumpedRoute(ctx context.Context, dummy netlink.Link, addr netip.Addr) (netlink.Route, bool, error) {
+	if r.dummyRoutes == nil {
+		routes, err := r.links.LocalRoutes(ctx, dummy)
+		if err != nil {
+			return netlink.Route{}, false, err
+		}
+		r.dummyRoutes = routes
+	}
+	route, found := r.dummyRoutes[addr]
+	return route, found, nil
 }
 
 // destinationOf returns the address of an IPv4 route's destination, or zero for a default route.

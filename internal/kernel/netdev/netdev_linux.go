@@ -30,14 +30,12 @@ type Links struct {
 	// batchMu is held for a large batch of address changes, and read-locked for an address dump.
 	// Otherwise each change would restart the dump and then wait behind it for the kernel's lock.
 	batchMu sync.RWMutex
-	// convertMu is held by ConvertVIPs, and read-locked for other address changes. It precedes batchMu.
+	// convertMu is held while VIPs are replaced, and read-locked for other address changes. It precedes batchMu.
 	convertMu sync.RWMutex
 	// uplinks is the argument of the last ConvertVIPs, and converted is set if that call succeeded.
 	uplinks   atomic.Pointer[map[string]bool]
 	converted atomic.Bool
 	foreign   foreignVIPs
-	// upDummy is the index of netstate.DummyLink when EnsureDummy last found it up.
-	upDummy atomic.Int64
 }
 
 // New returns the interfaces of ns. WatchLink ignores the addresses for which isVIP, which may be
