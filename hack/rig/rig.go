@@ -111,21 +111,7 @@ func Start(ctx context.Context, config Config) (_ *Rig, err error) {
 		return nil, err
 	}
 	group, starting := errgroup.WithContext(ctx)
-	group.Go(func() error {
-		assets, err := tools.Assets(starting)
-		if err != nil {
-			return err
-		}
-		if withKine {
-			if r.apiServer.kinePath, err = tools.Ensure(starting, "kine"); err != nil {
-				return err
-			}
-			fmt.Fprintln(config.Progress, "the store is kine with SQLite")
-		}
-		r.Kubectl = filepath.Join(assets, "kubectl")
-		r.API, err = r.apiServer.start(starting, assets, config.Product, portOf(r.kubelet.Listener))
-		return err
-	})
+	group.Go(func() error { return r.startAPI(starting, tools, config.Product, withKine) })
 	group.Go(func() (err error) {
 		if config.Native {
 			r.vm, err = bootNative(starting, tools, config, &r.Guest, r.apiServer.nativeForwards())
@@ -142,6 +128,22 @@ func Start(ctx context.Context, config Config) (_ *Rig, err error) {
 		_, err = r.Output(ctx, "sh", "-c", script)
 	}
 	return r, err
+}
+
+func (r *Rig) startAPI(ctx context.Context, tools *toolchain.Toolchain, product string, withKine bool) error {
+	assets, err := tools.Assets(ctx)
+	if err != nil {
+		return err
+	}
+	if withKine {
+		if r.apiServer.kinePath, err = tools.Ensure(ctx, "kine"); err != nil {
+			return err
+		}
+		fmt.Fprintln(tools.Progress, "the store is kine with SQLite")
+	}
+	r.Kubectl = filepath.Join(assets, "kubectl")
+	r.API, err = r.apiServer.start(ctx, assets, product, portOf(r.kubelet.Listener))
+	return err
 }
 
 // Kubeconfig returns the path of an administrator's kubeconfig for programs outside the guest.
