@@ -157,3 +157,16 @@ func TestAddressThatAnotherServiceCanGetIsNotKept(t *testing.T) {
 		t.Errorf("the status has %v, although no claim protects 2001:db8::10", got)
 	}
 }
+
+// K3s publishes the addresses of nodes, which no Service can get even if a range covers them.
+func TestNodeAddressInsideARangeStaysUntilItsSuccessorIsAnnounced(t *testing.T) {
+	s := newFixture(t, "192.0.2.10-192.0.2.13", "2001:db8::1-2001:db8::ff")
+	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.2"}, {Type: corev1.NodeInternalIP, Address: "2001:db8::2"}}
+	s.create(node, web("web", existing("192.0.2.2", "2001:db8::2"), preferDualStack))
+	s.controller.Nodes.Set(node)
+	s.settleAnnouncing("192.0.2.10", "web")
+	if got := s.statusAddresses("web"); !slices.Contains(got, "192.0.2.10") || !slices.Contains(got, "2001:db8::2") {
+		t.Errorf("the status has %v, want 192.0.2.10 and the node's IPv6 address", got)
+	}
+}

@@ -71,7 +71,8 @@ func (a Allocator) otherFamily(s *Service, published []netip.Addr) (kept, abando
 func (a Allocator) hasSuccessor(s *Service, addr netip.Addr) bool {
 	held := ofFamily(a.HeldBy(s.Service), FamilyOf(addr))
 	offered, _ := a.allowed(s.Service, addr)
-	return len(held) > 0 && !slices.Contains(held, addr) && !offered
+	assignable := offered && !a.replaceable(addr)
+	return len(held) > 0 && !slices.Contains(held, addr) && !assignable
 }
 
 // replacement returns a warning if addr will replace an existing address in the Service's status.
