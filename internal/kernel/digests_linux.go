@@ -7,6 +7,8 @@ import (
 	"hash/maphash"
 	"net/netip"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
@@ -71,7 +73,7 @@ func (c *Client) digestAddresses(ctx context.Context, sums map[netstate.Key]uint
 	if err != nil {
 		return err
 	}
-	routes, err := c.Links.LocalRoutes(ctx, link)
+	routes, err := c.Links.LocalRoutes(ctx, link, unix.AF_INET)
 	for addr := range routes {
 		sums[netstate.Key{Addr: addr}] += maphash.Comparable(c.seed, [2]netip.Addr{addr, netdev.FromIP(routes[addr].Src.To4())})
 	}

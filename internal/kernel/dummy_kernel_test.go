@@ -110,21 +110,16 @@ func TestADeviceThatIsUpStaysUp(t *testing.T) {
 func TestVIPsAreRestoredAfterAnotherProgramSetsTheDeviceDown(t *testing.T) {
 	l := newLab(t)
 	want := l.program(guarded, web4+web6)
+	l.director.Dummy("other0")
 	for _, keep := range []string{"0", "1"} {
+		t.Log("keep_addr_on_down is", keep)
 		l.director.SetSysctl("ipv6/conf/all/keep_addr_on_down", keep)
-		for _, restarts := range []bool{false, true} {
-			t.Logf("keep_addr_on_down is %s, and the process restarts: %t", keep, restarts)
-			l.director.Up(netstate.DummyLink)
-			l.director.Down(netstate.DummyLink)
-			if restarts {
-				l.kernel = open(t, l.director)
-				prepare(t, l.kernel, guarded)
-			} else if err := l.kernel.RepairGuardAndDevice(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			reconcile(t, l.kernel, want)
-			l.wantForwarded(want)
-		}
+		l.director.Address("other0", vip6+"/128") // Its local route must not count as ours.
+		l.director.Up(netstate.DummyLink)
+		l.director.Down(netstate.DummyLink)
+		l.program(guarded, web4+web6)
+		l.director.DeleteAddress("other0", vip6+"/128")
+		l.wantForwarded(want)
 	}
 }
 

@@ -17,8 +17,6 @@ import (
 func (c *Client) Prepare(ctx context.Context, node netstate.Node) error {
 	c.prepareMu.Lock()
 	defer c.prepareMu.Unlock()
-	// RepairGuardAndDevice does nothing until a call has succeeded.
-	missedRepairs := c.prepared == nil
 	c.prepared = nil
 	if err := ctx.Err(); err != nil {
 		return err
@@ -53,10 +51,8 @@ func (c *Client) Prepare(ctx context.Context, node netstate.Node) error {
 	if err := c.Links.EnsureDummy(); err != nil {
 		return fmt.Errorf("preparing %s: %w", netstate.DummyLink, err)
 	}
-	if missedRepairs {
-		if err := c.Links.RestoreIPv6Routes(ctx); err != nil {
-			return err
-		}
+	if err := c.restoreIPv6Routes(ctx); err != nil {
+		return err
 	}
 	if err := c.convertVIPs(ctx, node); err != nil {
 		return err

@@ -33,10 +33,7 @@ func (c *Client) RepairGuardAndDevice(ctx context.Context) error {
 	if err := c.Guard.reconcile(ctx); err != nil {
 		return err
 	}
-	if err := c.Links.EnsureDummy(); err != nil {
-		return err
-	}
-	return c.Links.RestoreIPv6Routes(ctx)
+	return c.Links.EnsureDummy()
 }
 
 func (c *Client) applySettings(ctx context.Context, node netstate.Node, repaired func(string)) error {
@@ -67,4 +64,17 @@ func (c *Client) applySettings(ctx context.Context, node netstate.Node, repaired
 		return err
 	}
 	return c.table.SetTimeouts(ctx, node.Timeouts)
+}
+
+// restoreIPv6Routes repairs VIPs that have kept their address but lost their route, on nodes where that can happen.
+func (c *Client) restoreIPv6Routes(ctx context.Context) error {
+	var keeps bool
+	err := c.ns.Run(ctx, func() error {
+		keeps = c.sysctls.KeepsIPv6Addresses(netstate.DummyLink)
+		return nil
+	})
+	if err != nil || !keeps {
+		return err
+	}
+	return c.Links.RestoreIPv6Routes(ctx)
 }

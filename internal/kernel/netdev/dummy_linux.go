@@ -2,7 +2,6 @@ package netdev
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 
@@ -37,35 +36,43 @@ func (l *Links) EnsureDummy() error {
 
 // RestoreIPv6Routes adds the IPv6 VIPs of netstate.DummyLink again that have lost their local route. That
 // happens if another program sets the device down while the sysctl keep_addr_on_down is set. ReadAddress cannot
-// detect it, because the kernel adds the route of a new address asynchronously. It dumps the addresses of all links.
+// detect it, because the kernel adds the route of a new address asynchronously. It dumps addresses and routes.
 func (l *Links) RestoreIPv6Routes(ctx context.Context) error {
-	// A VIP that is deleted meanwhile must not be added again.
-	l.convertMu.Lock()
-	defer l.convertMu.Unlock()
 	link, err := l.ByName(netstate.DummyLink)
 	if err != nil || isUp(link) {
 		return err
 	}
+	// The addresses come first, so that a VIP which is added meanwhile does not seem to lack its route.
 	addresses, err := l.ListAddresses(ctx, link)
+	if err != nil {
+		return err
+	}
+	routes, err := l.LocalRoutes(ctx, link, unix.AF_INET6)
 	if err != nil {
 		return err
 	}
 	for _, address := range addresses {
 		prefix := prefixOf(address)
-		if !prefix.Addr().Is6() || !prefix.IsSingleIP() || l.isLocal(prefix.Addr()) {
+		isVIP := prefix.Addr().Is6() && prefix.IsSingleIP()
+		if _, routed := routes[prefix.Addr()]; !isVIP || routed {
 			continue
 		}
-		vip := vipAddress(netstate.AddressKey{Link: netstate.DummyLink, Addr: prefix.Addr()})
-		if err := errors.Join(l.ns.Route.AddrDel(link, vip), l.ns.Route.AddrAdd(link, vip)); err != nil {
+		if err := l.addAgain(link, prefix.Addr()); err != nil {
 			return fmt.Errorf("restoring the local route of %s: %w", prefix.Addr(), err)
 		}
 	}
 	return nil
 }
 
-func (l *Links) isLocal(addr netip.Addr) bool {
-	routes, _ := l.ns.Route.RouteGet(addr.AsSlice()) // The lookup of an unreachable address fails.
-	return len(routes) > 0 && routes[0].Type == unix.RTN_LOCAL
+// addAgain deletes and adds a VIP of netstate.DummyLink, unless it has been deleted already.
+func (l *Links) addAgain(dummy netlink.Link, addr netip.Addr) error {
+	l.convertMu.Lock()
+	defer l.convertMu.Unlock()
+	vip := vipAddress(netstate.AddressKey{Link: netstate.DummyLink, Addr: addr})
+	if err := l.ns.Route.AddrDel(dummy, vip); err != nil {
+		return ignoring(unix.EADDRNOTAVAIL, err)
+	}
+	return l.ns.Route.AddrAdd(dummy, vip)
 }
 
 func isUp(link netlink.Link) bool { return link.Attrs().RawFlags&unix.IFF_UP != 0 }

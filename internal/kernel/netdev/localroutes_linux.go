@@ -69,12 +69,12 @@ func (l *Links) deleteLocalRoutes(link netlink.Link, addr netip.Addr) error {
 	}
 }
 
-// LocalRoutes dumps the IPv4 routes of a link in the local table, and returns the first one of each address.
-// When a link is set up, the kernel appends a second route to ours, which no packet uses.
-func (l *Links) LocalRoutes(ctx context.Context, link netlink.Link) (map[netip.Addr]netlink.Route, error) {
+// LocalRoutes dumps the routes of a link and family in the local table, and returns the first one of each address.
+// When a link is set up, the kernel appends a second IPv4 route to ours, which no packet uses.
+func (l *Links) LocalRoutes(ctx context.Context, link netlink.Link, family int) (map[netip.Addr]netlink.Route, error) {
 	filter := &netlink.Route{Table: unix.RT_TABLE_LOCAL, LinkIndex: link.Attrs().Index}
 	routes, err := netns.Dump(ctx, "listing local routes", func() ([]netlink.Route, error) {
-		return l.ns.Dumps.RouteListFiltered(unix.AF_INET, filter, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_OIF)
+		return l.ns.Dumps.RouteListFiltered(family, filter, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_OIF)
 	})
 	first := make(map[netip.Addr]netlink.Route, len(routes))
 	for i := range routes {
@@ -92,7 +92,7 @@ func (l *Links) HasIPv4VIPs(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	routes, _ := l.LocalRoutes(ctx, link)
+	routes, _ := l.LocalRoutes(ctx, link, unix.AF_INET)
 	return len(routes) > 0
 }
 
@@ -132,7 +132,7 @@ func (r *Reader) localRoute(ctx context.Context, link netlink.Link, addr netip.A
 
 func (r *Reader) dumpedRoute(ctx context.Context, dummy netlink.Link, addr netip.Addr) (netlink.Route, bool, error) {
 	if r.dummyRoutes == nil {
-		routes, err := r.links.LocalRoutes(ctx, dummy)
+		routes, err := r.links.LocalRoutes(ctx, dummy, unix.AF_INET)
 		if err != nil {
 			return netlink.Route{}, false, err
 		}
@@ -142,12 +142,12 @@ func (r *Reader) dumpedRoute(ctx context.Context, dummy netlink.Link, addr netip
 	return route, found, nil
 }
 
-// destinationOf returns the address of an IPv4 route's destination, or zero for a default route.
+// destinationOf returns the address of a route's destination, or zero for a default route.
 func destinationOf(route netlink.Route) netip.Addr {
 	if route.Dst == nil {
 		return netip.Addr{}
 	}
-	return FromIP(route.Dst.IP.To4())
+	return FromIP(route.Dst.IP).Unmap()
 }
 
 // sourceOf returns the custom source of a local route, or zero if it has the default, addr itself.

@@ -135,6 +135,14 @@ func (s Tree) PrepareProxyNDP(link string) (bool, error) {
 	return true, s.Set(confPath6(link, "proxy_ndp"), "1")
 }
 
+// KeepsIPv6Addresses reports whether a link may keep its IPv6 addresses when it is set down.
+func (s Tree) KeepsIPv6Addresses(link string) bool {
+	return slices.ContainsFunc([]string{"all", link}, func(name string) bool {
+		keep, err := s.Read(confPath6(name, "keep_addr_on_down"))
+		return err == nil && keep != "0"
+	})
+}
+
 // InheritIPv6 enables IPv6 on the operator's own devices if an announcement interface has it. New devices
 // take the setting "default", which hardened hosts disable. It skips devices that do not exist.
 func (s Tree) InheritIPv6(uplinks []string, devices ...string) error {
