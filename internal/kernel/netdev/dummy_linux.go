@@ -36,43 +36,61 @@ func (l *Links) EnsureDummy() error {
 
 // RestoreIPv6Routes adds the IPv6 VIPs of netstate.DummyLink again that have lost their local route. That
 // happens if another program sets the device down while the sysctl keep_addr_on_down is set. ReadAddress cannot
-// detect it, because the kernel adds the route of a new address asynchronously. It dumps addresses and routes.
+// detect it, because the kernel adds the route of a new address asynchronously. It looks up each IPv6 VIP.
 func (l *Links) RestoreIPv6Routes(ctx context.Context) error {
 	link, err := l.ByName(netstate.DummyLink)
 	if err != nil || isUp(link) {
 		return err
 	}
-	// The addresses come first, so that a VIP which is added meanwhile does not seem to lack its route.
 	addresses, err := l.ListAddresses(ctx, link)
 	if err != nil {
 		return err
 	}
-	routes, err := l.LocalRoutes(ctx, link, unix.AF_INET6)
-	if err != nil {
-		return err
-	}
+	var suspects []netip.Addr
 	for _, address := range addresses {
 		prefix := prefixOf(address)
 		isVIP := prefix.Addr().Is6() && prefix.IsSingleIP()
-		if _, routed := routes[prefix.Addr()]; !isVIP || routed {
-			continue
+		if isVIP && !l.isLocalOn(link, prefix.Addr()) {
+			suspects = append(suspects, prefix.Addr())
 		}
-		if err := l.addAgain(link, prefix.Addr()); err != nil {
-			return fmt.Errorf("restoring the local route of %s: %w", prefix.Addr(), err)
+	}
+	if len(suspects) == 0 {
+		return nil
+	}
+	return l.addUnrouted(ctx, link, suspects)
+}
+
+// isLocalOn reports whether the first route of an address is a local one of the link.
+func (l *Links) isLocalOn(link netlink.Link, addr netip.Addr) bool {
+	// The lookup fails if the address has no route at all.
+	routes, _ := l.ns.Route.RouteGetWithOptions(addr.AsSlice(), &netlink.RouteGetOptions{FIBMatch: true})
+	return len(routes) > 0 && routes[0].Type == unix.RTN_LOCAL && routes[0].LinkIndex == link.Attrs().Index
+}
+
+// addUnrouted deletes and adds those IPv6 VIPs that have no local route on the dummy device.
+func (l *Links) addUnrouted(ctx context.Context, dummy netlink.Link, vips []netip.Addr) error {
+	// A dump of IPv6 routes skips entries if another VIP is deleted meanwhile.
+	l.convertMu.Lock()
+	defer l.convertMu.Unlock()
+	routes, err := l.LocalRoutes(ctx, dummy, unix.AF_INET6)
+	if err != nil {
+		return err
+	}
+	for _, addr := range vips {
+		if _, routed := routes[addr]; routed {
+			continue // The route of another device comes first.
+		}
+		vip := vipAddress(netstate.AddressKey{Link: netstate.DummyLink, Addr: addr})
+		err := l.ns.Route.AddrDel(dummy, vip)
+		if err == nil {
+			err = l.ns.Route.AddrAdd(dummy, vip)
+		}
+		// A VIP that has been deleted since the caller listed it must not return.
+		if ignoring(unix.EADDRNOTAVAIL, err) != nil {
+			return fmt.Errorf("restoring the local route of %s: %w", addr, err)
 		}
 	}
 	return nil
-}
-
-// addAgain deletes and adds a VIP of netstate.DummyLink, unless it has been deleted already.
-func (l *Links) addAgain(dummy netlink.Link, addr netip.Addr) error {
-	l.convertMu.Lock()
-	defer l.convertMu.Unlock()
-	vip := vipAddress(netstate.AddressKey{Link: netstate.DummyLink, Addr: addr})
-	if err := l.ns.Route.AddrDel(dummy, vip); err != nil {
-		return ignoring(unix.EADDRNOTAVAIL, err)
-	}
-	return l.ns.Route.AddrAdd(dummy, vip)
 }
 
 func isUp(link netlink.Link) bool { return link.Attrs().RawFlags&unix.IFF_UP != 0 }
