@@ -5,9 +5,10 @@ SHELL := /bin/bash
 MAKEFLAGS += --no-print-directory
 
 # All targets use the same compiler flags, so that nothing is compiled twice. go test would vet
-# the dependencies on each run; make lint vets our own code.
+# the dependencies on each run; make lint vets our own code. Only a debugger needs DWARF, and
+# generating it takes a tenth of the compiler's time.
 export CGO_ENABLED ?= 0
-export GOFLAGS     += -vet=off
+export GOFLAGS     += -vet=off -gcflags=all=-dwarf=false
 # Less frequent garbage collection makes a build about 10% faster.
 export GOGC        ?= 300
 # The kernel of all guests: 6.1, 6.12 or new. The default is that of the host's Debian release.
@@ -36,6 +37,8 @@ KERNEL_PACKAGES_1 := ./internal/kernel ./internal/kernel/loopback ./internal/ker
 KERNEL_PACKAGES_2 := ./internal/director/hosts/probe ./internal/director/vipcheck ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/l2/vipprobe ./internal/l2/announce ./internal/realserver ./internal/realserver/pods ./cmd/realserver ./test/rulesets ./test/modules
 # test/modules needs a guest of its own.
 SHARED_GUEST_PACKAGES := $(filter-out ./test/modules,$(KERNEL_PACKAGES_1) $(KERNEL_PACKAGES_2))
+# WITHOUT_CLIENT lists the packages whose tests do not depend on a Kubernetes client.
+WITHOUT_CLIENT = $(GO) list -test -f '{{.ImportPath}} {{.Deps}}' ./... | awk '!/client-go\/rest[] ]/ && sub(/\.test$$/, "", $$1) {print $$1}'
 CHECK_BPF = $(GO) test -tags programs -count=1 ./internal/flowcache/program -run TestObjectMatchesSource
 # Only the command line sets the tag of make image. Many scripts export this name for other images.
 TAG :=
@@ -94,7 +97,7 @@ demo: ## Show forwarding, failures and takeovers in one virtual machine. KEEP=1 
 
 .PHONY: demo-native
 demo-native:
-	@hack/progress.sh "compiling the demo" $(GO) build ./hack/demo ./cmd/director ./cmd/realserver
+	@hack/progress.sh "compiling the demo" $(GO) list -export -f "{{/* It compiles without linking. */}}" ./hack/demo ./cmd/director ./cmd/realserver
 	@$(GO) run ./hack/demo $(if $(KEEP),--keep)
 
 .PHONY: demo-cluster
@@ -131,14 +134,14 @@ test-properties: ## Run the property tests with 100 cases instead of the 10 of m
 test-unit: ## Run the tests that need nothing but Go. On macOS, it omits the packages that need Linux.
 	$(GO) test -timeout 20m $(if $(IS_LINUX),./...,$(PORTABLE_PACKAGES))
 
-# The controllers are left out, because compiling their dependencies would take most of the time.
+# Packages with a Kubernetes client are left out, because compiling it again would take most of the time.
 # With more than one CPU, Go 1.26's race detector crashes when two goroutines of a testing/synctest
 # bubble read expired timers (golang/go#78156). The detector checks ordering, not simultaneity, so
 # it still finds races. test-unit runs the same property tests with more values.
 .PHONY: test-race
-test-race: ## Run the tests of internal/ with the race detector.
+test-race: ## Run the tests that need no Kubernetes client with the race detector. PACKAGES=./controllers/... selects others.
 	@command -v gcc >/dev/null || $(CLUSTER) install-gcc
-	RAPID_CHECKS=5 CGO_ENABLED=1 $(GO) test -race -cpu 1 -timeout 20m ./internal/...
+	RAPID_CHECKS=5 CGO_ENABLED=1 $(GO) test -race -cpu 1 -timeout 20m $(or $(PACKAGES),$$($(WITHOUT_CLIENT)))
 
 .PHONY: test-partitions
 test-partitions: ## Run the election through every partition of a small site, in a simulation. SEED=2 changes its latencies.
@@ -362,11 +365,15 @@ bench-checks: ## Compare the CPU time of 5,000 health checks a minute with keepa
 
 .PHONY: fuzz
 fuzz: ## Fuzz each decoder and parser for FUZZTIME.
-	@for pkg in $$(grep -rl '^func Fuzz' --include='*_test.go' cmd controllers internal | xargs -n1 dirname | sort -u); do \
+	@for pkg in $$(grep -rl '^func Fuzz' --include='*_test.go' cmd controllers hack internal | xargs -n1 dirname | sort -u); do \
 	  for target in $$($(GO) test -list '^Fuzz' ./$$pkg | grep ^Fuzz); do \
 	    echo "== $$pkg $$target"; $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) ./$$pkg; done; done
 
 ##@ Checks
+.PHONY: verify-tools
+verify-tools:
+	@$(GO) run ./hack/tool golangci-lint-kube-api-linter controller-gen actionlint >/dev/null
+
 .PHONY: verify
 verify: ## Generate everything, lint, and fail on any difference or untracked file.
 	@before=$$(git status --porcelain); $(MAKE) generate lint; after=$$(git status --porcelain); \

@@ -18,7 +18,7 @@ jobs:
       fail-fast: false
       matrix:
         # The second job has the checks for which the script has no time.
-        command: [.ci/run, make test-properties test-race test-compat test-gitops]
+        command: [.ci/run, make test-properties test-compat test-gitops]
     env:
       RAPID_SEED: "1"
       # The checkout belongs to another user than the container's.
