@@ -16,7 +16,7 @@ import (
 const systemdSuite = "trixie"
 
 // systemdPackages begins with essential packages, which others use without depending on them.
-const systemdPackages = `base-files coreutils dash findutils grep libc-bin mawk sed util-linux
+const systemdPackages = `base-files coreutils dash findutils grep hostname libc-bin mawk sed util-linux
 	iproute2 kmod linux-sysctl-defaults mount netbase nftables procps
 	dbus systemd systemd-resolved udev
 	avahi-daemon dnsmasq-base firewalld netplan.io network-manager ufw`
