@@ -6,7 +6,7 @@ import (
 
 	"github.com/go-logr/logr"
 	"k8s.io/klog/v2"
-	ctrl "sigs.k8s.io/controller-runtime"
+	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/lvs-operator/lvs-operator/internal/platform/version"
 )
@@ -17,7 +17,7 @@ func Start(out io.Writer, level slog.Level) *slog.Logger {
 	log := slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: level}))
 	slog.SetDefault(log)
 	libraries := logr.FromSlogHandler(WithoutRepeats(log.Handler()))
-	ctrl.SetLogger(libraries)
+	ctrllog.SetLogger(libraries)
 	klog.SetLogger(libraries)
 	log.Info("Starting", "version", version.Get())
 	return log
