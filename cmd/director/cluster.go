@@ -39,6 +39,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/syncwire"
 	"github.com/lvs-operator/lvs-operator/internal/director/webhook"
 	"github.com/lvs-operator/lvs-operator/internal/election/leaseclient"
+	"github.com/lvs-operator/lvs-operator/internal/election/timedleases"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -56,7 +57,7 @@ type cluster struct {
 	api      ctrlmanager.API
 	director *director.Director
 	nat      *natcheck.Checker
-	leases   leaseclient.TimedLeases
+	leases   timedleases.Client
 	repairs  *ctrlmanager.Repairs
 	// live reads from the API server, bypassing caches.
 	live client.Client

@@ -287,7 +287,7 @@ func TestWhichPeersForward(t *testing.T) {
 		"active":                   {v1alpha1.DirectorStatus{Groups: active}, true},
 		"active until its death":   {v1alpha1.DirectorStatus{Groups: active, Conditions: dead}, false},
 	} {
-		if got := peerOf(&v1alpha1.Director{Status: tc.status}).Sync.Forwards; got != tc.want {
+		if got := peers.FromDirector(&v1alpha1.Director{Status: tc.status}).Sync.Forwards; got != tc.want {
 			t.Errorf("%s: Forwards = %t, want %t", name, got, tc.want)
 		}
 	}

@@ -1,4 +1,4 @@
-// Package leaseclient sends the election's requests to the API server, and measures their latency. Start with New.
+// Package leaseclient sends the election's requests to the API server. Start with New.
 package leaseclient
 
 import (
@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/election/timedleases"
 )
 
 // New returns a dedicated client for the namespace's Leases. It has no rate limit and shares
@@ -22,7 +23,7 @@ func New(config *rest.Config, namespace string, leaseDuration time.Duration) (el
 	config = rest.CopyConfig(config)
 	dialer := &net.Dialer{
 		// A connection that is too late for its request serves a later one.
-		Timeout: maxRequestTime,
+		Timeout: timedleases.MaxRequestTime,
 		KeepAliveConfig: net.KeepAliveConfig{
 			Enable: true, Idle: leaseDuration, Interval: leaseDuration / 3, Count: 6,
 		},

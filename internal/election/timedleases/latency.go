@@ -1,4 +1,4 @@
-package leaseclient
+package timedleases
 
 import (
 	"context"
@@ -14,9 +14,9 @@ import (
 // slowUpdate is a fifth of the default timeout of a renewal.
 const slowUpdate = 200 * time.Millisecond
 
-// TimedLeases tracks the updates in flight, so that other writers can back off before a renewal
+// Client tracks the updates in flight, so that other writers can back off before a renewal
 // times out. It also implements election.Adaptive. It is safe for concurrent use.
-type TimedLeases struct {
+type Client struct {
 	election.Leases
 	// started maps the name of a Lease to the start of its update. An Elector sends one at a time.
 	started sync.Map
@@ -24,14 +24,14 @@ type TimedLeases struct {
 }
 
 // Update implements election.Leases.
-func (l *TimedLeases) Update(ctx context.Context, lease *coordinationv1.Lease, options metav1.UpdateOptions) (*coordinationv1.Lease, error) {
+func (l *Client) Update(ctx context.Context, lease *coordinationv1.Lease, options metav1.UpdateOptions) (*coordinationv1.Lease, error) {
 	l.started.Store(lease.Name, time.Now())
 	defer l.started.Delete(lease.Name)
 	return l.measure(ctx, lease.Name, func(ctx context.Context) (*coordinationv1.Lease, error) { return l.Leases.Update(ctx, lease, options) })
 }
 
 // Slow reports whether an update has been waiting for the API server for 200 ms.
-func (l *TimedLeases) Slow() bool {
+func (l *Client) Slow() bool {
 	for _, value := range l.started.Range {
 		if started, _ := value.(time.Time); time.Since(started) >= slowUpdate {
 			return true

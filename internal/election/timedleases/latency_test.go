@@ -1,4 +1,4 @@
-package leaseclient
+package timedleases
 
 import (
 	"context"
@@ -21,7 +21,7 @@ func (delayedLeases) Update(_ context.Context, lease *coordinationv1.Lease, _ me
 
 func TestLeasesAreSlowOnlyWhileAnUpdateIsOverdue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		leases, start := &TimedLeases{Leases: delayedLeases{}}, time.Now()
+		leases, start := &Client{Leases: delayedLeases{}}, time.Now()
 		go func() { _, _ = leases.Update(t.Context(), &coordinationv1.Lease{}, metav1.UpdateOptions{}) }()
 		for _, want := range []bool{false, true, false} {
 			time.Sleep(slowUpdate * 3 / 4)

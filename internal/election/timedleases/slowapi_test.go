@@ -1,4 +1,4 @@
-package leaseclient
+package timedleases
 
 import (
 	"context"
@@ -33,7 +33,7 @@ func TestOnlyLastingLatencyExtendsTheLease(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
-			leases := &TimedLeases{Leases: sluggishLeases{latency: func() time.Duration {
+			leases := &Client{Leases: sluggishLeases{latency: func() time.Duration {
 				if time.Since(start) > time.Minute {
 					return 0
 				}

@@ -1,4 +1,5 @@
-package leaseclient
+// Package timedleases measures the latency of the election's requests to the API server. Start with Client.
+package timedleases
 
 import (
 	"context"
@@ -15,8 +16,8 @@ import (
 )
 
 const (
-	// maxRequestTime is how long a request stays open after its caller has given up.
-	maxRequestTime = 10 * time.Second
+	// MaxRequestTime is how long a request stays open after its caller has given up.
+	MaxRequestTime = 10 * time.Second
 	// latencyStep is the unit of measurement. Counting steps leaves out the stalls of this process.
 	latencyStep = 100 * time.Millisecond
 	// slowLatency is close to the default timeout of a request.
@@ -44,7 +45,7 @@ func (m *latencyMeter) record(start time.Time, latency time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
-	if start.Sub(m.lastSlow) > maxRequestTime {
+	if start.Sub(m.lastSlow) > MaxRequestTime {
 		m.firstSlow = now
 	}
 	m.lastSlow = now
@@ -55,7 +56,7 @@ func (m *latencyMeter) record(start time.Time, latency time.Duration) {
 }
 
 // MinDuration implements election.Adaptive.
-func (l *TimedLeases) MinDuration() time.Duration {
+func (l *Client) MinDuration() time.Duration {
 	l.meter.mu.Lock()
 	defer l.meter.mu.Unlock()
 	if time.Now().After(l.meter.until) {
@@ -65,7 +66,7 @@ func (l *TimedLeases) MinDuration() time.Duration {
 }
 
 // Get implements election.Leases.
-func (l *TimedLeases) Get(ctx context.Context, name string, options metav1.GetOptions) (*coordinationv1.Lease, error) {
+func (l *Client) Get(ctx context.Context, name string, options metav1.GetOptions) (*coordinationv1.Lease, error) {
 	return l.measure(ctx, name, func(ctx context.Context) (*coordinationv1.Lease, error) { return l.Leases.Get(ctx, name, options) })
 }
 
@@ -78,13 +79,13 @@ type leaseResponse struct {
 
 // measure returns when ctx ends, but lets the request finish. Canceling it would hide the latency,
 // and close a connection that takes two more round trips to replace.
-func (l *TimedLeases) measure(ctx context.Context, name string, request leaseRequest) (*coordinationv1.Lease, error) {
+func (l *Client) measure(ctx context.Context, name string, request leaseRequest) (*coordinationv1.Lease, error) {
 	detached := context.WithoutCancel(ctx)
 	deadline, _ := ctx.Deadline()
 	done := make(chan leaseResponse, 1)
 	go func() {
 		start := time.Now()
-		response, latency := timeRequest(detached, max(maxRequestTime, time.Until(deadline)), request)
+		response, latency := timeRequest(detached, max(MaxRequestTime, time.Until(deadline)), request)
 		done <- response
 		if latency >= slowLatency && (response.err == nil || apierrors.IsConflict(response.err) || apierrors.IsNotFound(response.err)) {
 			l.meter.record(start, latency)
@@ -100,7 +101,7 @@ func (l *TimedLeases) measure(ctx context.Context, name string, request leaseReq
 }
 
 // sample measures again, because a standby with a working watch sends no requests.
-func (l *TimedLeases) sample(ctx context.Context, name string) {
+func (l *Client) sample(ctx context.Context, name string) {
 	if l.meter.sampling.Swap(true) {
 		return
 	}
