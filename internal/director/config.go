@@ -3,6 +3,7 @@ package director
 import (
 	"context"
 	"log/slog"
+	"net"
 	"net/netip"
 	"time"
 
@@ -68,6 +69,8 @@ type Network struct {
 	Prober   func(link string, clock func() time.Duration) LinkProber
 	Connect  selfcheck.Connect
 	Firewall selfcheck.Firewall
+	// Dial opens the TCP connections that probe a director's node.
+	Dial peerprobe.Dial
 	// FailStatic lets the kernel answer ARP and NDP when no process does. Nil disables that.
 	FailStatic arming.Kernel
 	// RefusedRoutes is route.Delivery.Refusals. It may be nil.
@@ -145,6 +148,9 @@ func withDefaults(cfg Config) Config {
 		) ([]vipprobe.Result, error) {
 			return from.Probe(ctx, to, services)
 		}
+	}
+	if cfg.Network.Dial == nil {
+		cfg.Network.Dial = new(net.Dialer).DialContext
 	}
 	if cfg.Network.Firewall == nil {
 		cfg.Network.Firewall = selfcheck.SystemFirewall{}

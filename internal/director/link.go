@@ -66,6 +66,7 @@ func (s *session) newLink(name string) (link, error) {
 		l.prober = peerprobe.New(s.env, peerprobe.Config{
 			Interface: name, Representative: s.vips.Representative, Plans: s.director.Plans.Worker.Store.Plans,
 			Report: s.elections.SetProbeResult, Ping: s.director.cfg.Network.Ping, Workers: s.director.cfg.Workers,
+			Dial: s.director.cfg.Network.Dial,
 			Routers: func() []netip.Addr {
 				routers, _ := s.links.nextHops(s.env.View(), name)
 				return routers

@@ -13,6 +13,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -82,10 +83,13 @@ type Config struct {
 	Log   *slog.Logger
 	// Now is the clock for all times in a View. It defaults to time.Now.
 	Now func() time.Time
+	// Listen binds the TCP and UDP port, and Dial opens the connections of ProcessExists. They default
+	// to the sockets of this process.
+	Listen func(netip.AddrPort) (memberlist.NodeAwareTransport, error)
+	Dial   func(ctx context.Context, network, address string) (net.Conn, error)
 
-	// Tests set keyGrace to shorten key rotation, and wrap to intercept the transport.
+	// Tests set keyGrace to shorten key rotation.
 	keyGrace time.Duration
-	wrap     func(memberlist.NodeAwareTransport) memberlist.NodeAwareTransport
 }
 
 // Peer is another director of the pool.
@@ -128,6 +132,12 @@ func New(cfg Config) (*Gossip, error) {
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
+	}
+	if cfg.Listen == nil {
+		cfg.Listen = listen
+	}
+	if cfg.Dial == nil {
+		cfg.Dial = (&net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(cfg.Bind, 0))}).DialContext
 	}
 	if cfg.Changed == nil {
 		cfg.Changed = func() {}

@@ -32,13 +32,9 @@ func (g *Gossip) open() (*memberlist.Memberlist, *memberlist.Keyring, error) {
 		return nil, nil, fmt.Errorf("preparing the keys: %w", err)
 	}
 	logger := log.New(g.memberlistLog(), "", 0)
-	network, err := listen(netip.AddrPortFrom(g.cfg.Bind, g.cfg.Port))
+	transport, err := g.cfg.Listen(netip.AddrPortFrom(g.cfg.Bind, g.cfg.Port))
 	if err != nil {
 		return nil, nil, fmt.Errorf("binding: %w", err)
-	}
-	var transport memberlist.NodeAwareTransport = network
-	if g.cfg.wrap != nil {
-		transport = g.cfg.wrap(transport)
 	}
 	config := memberlistConfig(g.cfg)
 	config.Keyring = keyring
@@ -51,7 +47,7 @@ func (g *Gossip) open() (*memberlist.Memberlist, *memberlist.Keyring, error) {
 	config.Conflict = listener
 	list, err := memberlist.Create(config)
 	if err != nil {
-		_ = network.Shutdown()
+		_ = transport.Shutdown()
 		return nil, nil, fmt.Errorf("starting: %w", err)
 	}
 	return list, keyring, nil

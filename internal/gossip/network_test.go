@@ -123,8 +123,11 @@ func (s *network) start(i, n int, change func(*Config)) *director {
 				d.faultCount++
 			}
 		},
-		Log:  slog.New(slog.DiscardHandler),
-		wrap: func(t memberlist.NodeAwareTransport) memberlist.NodeAwareTransport { return cutTransport{t, s, d.addr} },
+		Log: slog.New(slog.DiscardHandler),
+		Listen: func(addr netip.AddrPort) (memberlist.NodeAwareTransport, error) {
+			transport, err := listen(addr)
+			return cutTransport{transport, s, d.addr}, err
+		},
 	}
 	if change != nil {
 		change(&cfg)

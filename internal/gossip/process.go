@@ -3,7 +3,6 @@ package gossip
 import (
 	"context"
 	"net"
-	"net/netip"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -35,8 +34,7 @@ func (g *Gossip) ProcessExists(ctx context.Context, node string) bool {
 	if recent {
 		return true
 	}
-	dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(g.cfg.Bind, 0))}
-	conn, err := dialer.DialContext(ctx, "tcp", addr.String())
+	conn, err := g.cfg.Dial(ctx, "tcp", addr.String())
 	if err != nil {
 		return false
 	}

@@ -33,7 +33,7 @@ type sockets struct {
 	closed  chan struct{}
 }
 
-func listen(addr netip.AddrPort) (*sockets, error) {
+func listen(addr netip.AddrPort) (memberlist.NodeAwareTransport, error) {
 	tcp, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(addr))
 	if err != nil {
 		return nil, err

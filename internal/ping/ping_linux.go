@@ -137,6 +137,17 @@ func (s *Sockets) Close() {
 func Probe(ctx context.Context, index int, targets []netip.Addr) map[netip.Addr]bool {
 	var s Sockets
 	defer s.Close()
+	return ProbeWith(ctx, &s, index, targets)
+}
+
+// Sender has the methods of Sockets that a probe needs.
+type Sender interface {
+	Send(to netip.Addr, index int) error
+	Replies(handle func(netip.Addr)) (overflowed bool)
+}
+
+// ProbeWith is Probe with the caller's sockets.
+func ProbeWith(ctx context.Context, s Sender, index int, targets []netip.Addr) map[netip.Addr]bool {
 	replied := map[netip.Addr]bool{}
 	for range attempts {
 		waiting := false

@@ -49,6 +49,8 @@ type Config struct {
 	Routers func() []netip.Addr
 	// Ping is ping.Probe, or nil.
 	Ping func(ctx context.Context, index int, targets []netip.Addr) map[netip.Addr]bool
+	// Dial connects to the gossip port of a peer.
+	Dial Dial
 	// Report passes a result to a group's elector.
 	Report func(group int, result election.NetworkProbe)
 }
@@ -82,7 +84,7 @@ func New(env *state.Env, cfg Config) *Prober {
 		cfg:          cfg,
 		requested:    wakeup.NewSignal(),
 		joined:       wakeup.NewSignal(),
-		connects:     connectToGossip,
+		connects:     cfg.Dial.connectToGossip,
 		inFlight:     map[string]bool{},
 		reportedAt:   map[int]time.Time{},
 		unresponsive: map[string]bool{},

@@ -20,6 +20,9 @@ const (
 	remoteInterval = 30 * time.Millisecond
 )
 
+// Dial is net.Dialer.DialContext.
+type Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
 // reach returns the addresses to probe by ARP. It instead connects to a peer in another rack.
 func (p *Prober) reach(ctx context.Context, peer peers.Peer) (addresses []netip.Addr, replied *atomic.Bool) {
 	if peer.OtherRack {
@@ -47,13 +50,13 @@ func (p *Prober) connect(ctx context.Context, peer peers.Peer) (replied *atomic.
 }
 
 // connectToGossip completes an attempt that has begun. Earlier versions warn of a connection that is closed without a label.
-func connectToGossip(ctx context.Context, to netip.AddrPort, pool string) error {
+func (dial Dial) connectToGossip(ctx context.Context, to netip.AddrPort, pool string) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
+	conn, err := dial(ctx, "tcp", to.String())
 	if err == nil {
 		gossip.CloseProbe(conn, pool)
 	}

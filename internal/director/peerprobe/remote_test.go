@@ -15,7 +15,7 @@ func TestRemoteProbeNamesThePool(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = listener.Close() }()
-	if connectToGossip(t.Context(), netip.MustParseAddrPort(listener.Addr().String()), "edge") != nil {
+	if Dial(new(net.Dialer).DialContext).connectToGossip(t.Context(), netip.MustParseAddrPort(listener.Addr().String()), "edge") != nil {
 		t.Fatal("an open port counts as a dead node")
 	}
 	conn, err := listener.Accept()

@@ -52,7 +52,7 @@ type Link struct {
 type Prober struct {
 	name   string
 	clock  func() time.Duration
-	listen func(index int, f ethernet.Family) (replyPort, error)
+	listen func(index int, f ethernet.Family) (ReplyPort, error)
 	// slots is a semaphore for running probes.
 	slots chan struct{}
 
@@ -66,11 +66,12 @@ type Prober struct {
 // New returns a Prober for the named interface. It is not ready until SetLink is called. The clock
 // must advance while the host is suspended.
 func New(name string, clock func() time.Duration) *Prober {
-	return &Prober{
-		name: name, clock: clock,
-		listen: func(index int, f ethernet.Family) (replyPort, error) { return packetsocket.ListenForReplies(index, f) },
-		slots:  make(chan struct{}, maxConcurrentProbes),
-	}
+	return NewWith(name, clock, func(index int, f ethernet.Family) (ReplyPort, error) { return packetsocket.ListenForReplies(index, f) })
+}
+
+// NewWith is New with another source of sockets.
+func NewWith(name string, clock func() time.Duration, listen func(index int, f ethernet.Family) (ReplyPort, error)) *Prober {
+	return &Prober{name: name, clock: clock, listen: listen, slots: make(chan struct{}, maxConcurrentProbes)}
 }
 
 // SetLink sets the state of the interface. Call it on every change.
@@ -196,7 +197,7 @@ func (p *Prober) newSession() *session {
 	if p.link.Index == 0 || !p.link.Up || !p.link.MAC.IsUnicast() {
 		return nil
 	}
-	return &session{listen: p.listen, ports: map[ethernet.Family]replyPort{}, link: p.link, linkVersion: p.linkVersion, own: p.own}
+	return &session{listen: p.listen, ports: map[ethernet.Family]ReplyPort{}, link: p.link, linkVersion: p.linkVersion, own: p.own}
 }
 
 // exchange sends the requests of a probe and collects the replies.

@@ -101,7 +101,7 @@ func newFixture(t *testing.T) *fixture {
 	b := &fixture{t: t, sockets: map[ethernet.Family][]*socket{}}
 	begun := time.Now()
 	b.Prober = New("eth0", func() time.Duration { return time.Since(begun) + time.Duration(b.stalled.Load()) })
-	b.listen = func(_ int, f ethernet.Family) (replyPort, error) {
+	b.listen = func(_ int, f ethernet.Family) (ReplyPort, error) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		s := &socket{sendErr: b.sendErr, reply: b.reply}

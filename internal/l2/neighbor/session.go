@@ -8,8 +8,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
-// replyPort has the methods of packetsocket.Port.
-type replyPort interface {
+// ReplyPort has the methods of packetsocket.Port.
+type ReplyPort interface {
 	ethernet.Port
 	Overflowed() bool
 }
@@ -17,8 +17,8 @@ type replyPort interface {
 // session is a set of sockets on one version of the link. Each probe has its own, so that it never
 // reads frames from before its start.
 type session struct {
-	listen      func(index int, family ethernet.Family) (replyPort, error)
-	ports       map[ethernet.Family]replyPort
+	listen      func(index int, family ethernet.Family) (ReplyPort, error)
+	ports       map[ethernet.Family]ReplyPort
 	link        Link
 	linkVersion uint64
 	own         []netip.Prefix
