@@ -144,6 +144,11 @@ test-race: ## Run the tests of internal/ with the race detector.
 test-partitions: ## Run the election through every partition of a small site, in a simulation. SEED=2 changes its latencies.
 	$(GO) test -count=1 -timeout 60m ./internal/election -run 'TestPartitions$$' -all-partitions -partition-seed $(or $(SEED),1)
 
+.PHONY: test-simulation
+test-simulation: ## Run schedules of faults on a simulated pool: SEEDS=20 from SEED=1, or FOR=2m of wall time. SEED alone runs one, and REPLAY=FILE a saved one.
+	cd test/simulation && $(GO) test -count=1 -timeout 0 -run '^TestSchedules$$' -args -seed $(or $(SEED),1) \
+	  -seeds $(or $(SEEDS),$(if $(SEED)$(REPLAY),1,20)) -for $(or $(FOR),0) $(if $(REPLAY),-replay '$(abspath $(REPLAY))')
+
 .PHONY: test-api
 test-api: ## Run the tests that need an API server.
 	assets=$(call tool,--assets); KUBEBUILDER_ASSETS=$$assets $(GO) test -tags envtest ./test/crd/... ./test/released/... ./test/docs ./controllers/...

@@ -59,10 +59,7 @@ func (r *Report) add(violation bool, f Finding) {
 // Check compares a run with the model.
 func Check(h History) *Report {
 	m, report := newModel(h), &Report{}
-	for _, r := range h.Records {
-		report.Notes = append(report.Notes,
-			finding(r.Began, "%s (applied at %.2f, undone at %.2f, recovered at %.2f)", r.Event, r.Applied.Seconds(), r.Undone.Seconds(), r.Recovered.Seconds()))
-	}
+	noteEvents(report, h.Records)
 	for _, s := range h.Services() {
 		requests := h.requestsFor(s)
 		m.checkOutages(report, s, requests)
@@ -76,6 +73,13 @@ func Check(h History) *Report {
 	report.add(len(h.Controls) == 0, finding(h.Length, "the emulator was starved for %.0f%% of the time", 100*m.share(m.starved)))
 	slices.SortStableFunc(report.Violations, byTime)
 	return report
+}
+
+func noteEvents(report *Report, records []Record) {
+	for _, r := range records {
+		report.Notes = append(report.Notes,
+			finding(r.Began, "%s (applied at %.2f, undone at %.2f, recovered at %.2f)", r.Event, r.Applied.Seconds(), r.Undone.Seconds(), r.Recovered.Seconds()))
+	}
 }
 
 func (h History) requestsFor(s Service) []Request {

@@ -44,6 +44,13 @@ const (
 	ShortPauses Kind = "short-pauses"
 )
 
+// Cycles has the rhythm of each fault of processes that repeats.
+var Cycles = map[Kind]struct{ Stopped, Running time.Duration }{
+	Stall:       {3500 * time.Millisecond, 40 * time.Millisecond},
+	CrashLoop:   {3500 * time.Millisecond, 1500 * time.Millisecond},
+	ShortPauses: {160 * time.Millisecond, 140 * time.Millisecond},
+}
+
 // Tamper is another program's change. Event.Detail names an entry of Tamperings.
 const Tamper Kind = "tamper"
 

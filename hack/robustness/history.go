@@ -4,11 +4,12 @@ import (
 	"time"
 )
 
-// History is what happened in a run. All its times count from the start of the schedule.
+// History is what happened in a run.
 type History struct {
-	Length  time.Duration
-	Records []Record
-	Site    Site
+	// The schedule runs from Start to Length, on the clock of all other times.
+	Start, Length time.Duration
+	Records       []Record
+	Site          Site
 	// Racks is true for the site with two racks.
 	Racks bool
 	// Requests come from permitted clients, and Forbidden from outside sourceRanges. Controls go to a
@@ -16,6 +17,9 @@ type History struct {
 	Requests, Forbidden, Controls []Request
 	Connections                   []Connection
 	Conditions                    []Condition
+	// Only CheckRoles reads these. They are in order of time.
+	Observations []Observation
+	Transitions  []Transition
 }
 
 // Services returns the services of the site.

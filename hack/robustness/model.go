@@ -30,15 +30,16 @@ func (all periods) overlap(p period) bool { return slices.ContainsFunc(all, p.ov
 
 // model derives the state of the site from the records of a run.
 type model struct {
-	length  time.Duration
-	records []Record
-	starved periods
+	start, length time.Duration
+	records       []Record
+	starved       periods
+	observations  []Observation
 	// noRouter is true if the nodes have no route through a router on the LAN.
 	noRouter bool
 }
 
 func newModel(h History) *model {
-	m := &model{length: h.Length, records: h.Records, noRouter: h.Site.Has(NoGateway)}
+	m := &model{start: h.Start, length: h.Length, records: h.Records, noRouter: h.Site.Has(NoGateway)}
 	for _, control := range h.Controls {
 		if control.Server == "" || control.Took > slowControl {
 			m.starved = append(m.starved, period{control.Start - ControlInterval, control.Start + control.Took + ControlInterval})

@@ -217,12 +217,6 @@ func (s *site) setWeight(t *testing.T, host string, weight int) {
 	}
 }
 
-var cycles = map[robustness.Kind]struct{ stopped, running time.Duration }{
-	robustness.Stall:       {3500 * time.Millisecond, 40 * time.Millisecond},
-	robustness.CrashLoop:   {3500 * time.Millisecond, 1500 * time.Millisecond},
-	robustness.ShortPauses: {160 * time.Millisecond, 140 * time.Millisecond},
-}
-
 func disturb(t *testing.T, kind robustness.Kind, daemon *rigtest.Daemon) (undo func()) {
 	stop := daemon.Pause
 	if kind == robustness.Kill || kind == robustness.CrashLoop {
@@ -232,16 +226,16 @@ func disturb(t *testing.T, kind robustness.Kind, daemon *rigtest.Daemon) (undo f
 		}
 	}
 	resume := stop(t)
-	cycle, repeats := cycles[kind]
+	cycle, repeats := robustness.Cycles[kind]
 	if !repeats {
 		return resume
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var loop sync.WaitGroup
 	loop.Go(func() {
-		for sleep(ctx, cycle.stopped) {
+		for sleep(ctx, cycle.Stopped) {
 			resume()
-			time.Sleep(cycle.running)
+			time.Sleep(cycle.Running)
 			resume = stop(t)
 		}
 	})
