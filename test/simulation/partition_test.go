@@ -16,6 +16,8 @@ func TestPartitions(t *testing.T) {
 	runOnPair(t, "the active director reaches neither its peer nor the API server", cutsPeersAndAPI)
 	runOnPair(t, "the active director has neither gossip nor the API server", cutsGossipAndAPI)
 	runOnPair(t, "the active director is cut off from everything", cutsEverything)
+	runOnPair(t, "only the standby reaches the real servers", cutsServers)
+	runOnPair(t, "both real servers die, one after the other", stopsServers)
 	runOnPair(t, "the active process is killed before and during an API outage", killsDuringAPIOutage)
 	runOnPair(t, "the active director loses power during an API outage", cutsPowerDuringAPIOutage)
 }
@@ -111,6 +113,24 @@ func cutsGossipAndAPI(t *testing.T, p *pool, active, standby *node) {
 		}
 	})
 	wantRejoined(t, p, heal, standby)
+}
+
+func cutsServers(t *testing.T, p *pool, active, standby *node) {
+	p.WantShortOutage(t, cutOffBound, func() {
+		defer active.Cut(simulation.Servers)()
+		p.AwaitActive(t, cutOffBound, standby)
+	})
+}
+
+// stopsServers lets the second server die while the directors begin to probe it.
+func stopsServers(t *testing.T, p *pool, _, _ *node) {
+	p.WantStableRoles(t, func() {
+		for _, server := range p.Servers {
+			defer server.PowerOff()()
+			time.Sleep(4 * time.Second)
+		}
+		time.Sleep(2 * cutOffBound)
+	})
 }
 
 // restoreAPI starts the API server while a director announces, and then runs an event. That director must get the

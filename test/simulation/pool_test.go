@@ -14,6 +14,8 @@ const (
 	takeoverBound = time.Second
 	// electionBound is for a director that fails while gossip is blocked or the API server is unavailable.
 	electionBound = 10 * time.Second
+	// cutOffBound is for an active director that no longer reaches the real servers.
+	cutOffBound = 10 * time.Second
 	// partitionBound is for one director to announce on the router's side of a partition.
 	partitionBound = 20 * time.Second
 	// leaseDuration is the pool's default.

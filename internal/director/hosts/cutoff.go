@@ -121,17 +121,25 @@ func (c *CutOff) unserved(peers reports) map[netip.Addr]Reach {
 func (c *CutOff) cutOff(unserved map[netip.Addr]Reach, peers reports, now time.Time) (vips []netip.Addr) {
 	since := map[netip.Addr]time.Time{}
 	for vip, reach := range unserved {
-		if !reach.failed() || !slices.ContainsFunc(peers, func(r report) bool { return r.serves(vip) }) {
+		// The other hosts are probed only once the first has failed. The confirmation runs meanwhile.
+		awaitsOthers := reach == Unknown && c.firstHostFailed(vip)
+		behind := reach.failed() || awaitsOthers
+		if !behind || !slices.ContainsFunc(peers, func(r report) bool { return r.serves(vip) }) {
 			continue
 		}
 		since[vip] = cmp.Or(c.behindSince[vip], now)
-		if now.Sub(since[vip]) >= confirmAfter {
+		if reach.failed() && now.Sub(since[vip]) >= confirmAfter {
 			vips = append(vips, vip)
 		}
 	}
 	c.behindSince = since
 	slices.SortFunc(vips, netip.Addr.Compare)
 	return vips
+}
+
+func (c *CutOff) firstHostFailed(vip netip.Addr) bool {
+	first := c.index.hosts[vip].lowest[0]
+	return first.IsValid() && c.cfg.Watch(first).failed()
 }
 
 // successors returns Comparison.Successors.

@@ -15,6 +15,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -143,6 +144,27 @@ func TestOnlyCurrentEvidenceMovesAVIP(t *testing.T) {
 			run(pair, time.Second)
 			if got := wait(pair); got.HeldDown {
 				t.Errorf("%s: the result is %+v, want none", name, got)
+			}
+		})
+	}
+}
+
+// The second host is probed only once the first has failed, and its result takes four more seconds.
+func TestConfirmationBeginsWithTheFirstFailedHost(t *testing.T) {
+	for second, wantCutOff := range map[Reach]bool{absent: true, alive: false, Unknown: false} {
+		synctest.Test(t, func(t *testing.T) {
+			pair := newPair()
+			for _, d := range pair {
+				d.hosts = [2]Reach{alive, alive}
+				d.cfg.Plan = func(netstate.Key) (plan.Desired, bool) {
+					return plantest.Plan(netstate.Key{}, netip.MustParseAddr("192.0.2.0"), netip.MustParseAddr("192.0.2.1")), true
+				}
+			}
+			pair[0].hosts = [2]Reach{absent, Unknown}
+			run(pair, confirmAfter)
+			pair[0].hosts[1] = second
+			if got := run(pair, time.Second/2); got.HeldDown != wantCutOff {
+				t.Errorf("with the reach %d, the result is %+v, want cut off: %t", second, got, wantCutOff)
 			}
 		})
 	}
