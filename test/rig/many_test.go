@@ -68,7 +68,8 @@ func TestThreeDirectors(t *testing.T) {
 	wantAllAlive()
 }
 
-// TestSevenDirectors checks that exactly one of many standbys takes over, and only from a dead node.
+// TestSevenDirectors checks that none of many standbys takes over from a live node. test/simulation has the cases
+// that need no kernel.
 func TestSevenDirectors(t *testing.T) {
 	rigtest.Long(t)
 	// The Lease is as long as the API allows, so that an early takeover is far from its expiry.
@@ -83,27 +84,11 @@ func TestSevenDirectors(t *testing.T) {
 	if holder, moves := p.Holder(t, 0), *p.Lease(t, 0).Spec.LeaseTransitions; holder != first || moves > 1 {
 		t.Fatalf("%v holds the Lease after %d transitions, want it to stay with %s", holder, moves, first)
 	}
-	p.runWithoutAgreement(t, "a firewall blocks the holder's gossip", func(t *testing.T, p pool) {
-		p.wantStableWhileSilent(t, func() func() { return first.Cut(t, network.Gossip) })
-	})
-	p.runWithoutAgreement(t, "the holder's process is paused", func(t *testing.T, p pool) {
-		p.wantStableWhileSilent(t, func() func() { return first.Director.Pause(t) })
-	})
 	p.runWithoutAgreement(t, "all CPUs are busy", func(t *testing.T, p pool) {
 		p.wantStableRoles(t, func() {
 			burnCPU(t, 6*time.Second)
 			p.awaitSettled(t)
 		})
-	})
-	p.runWithoutAgreement(t, "the holder is cut off and returns", func(t *testing.T, p pool) {
-		var heal func()
-		p.wantOneSuccessor(t, p.standbys(t), func() { heal = first.Cut(t, network.All) })
-		term := p.term(t, 0)
-		heal()
-		p.awaitSettled(t)
-		if announcer := p.awaitSingleAnnouncer(t); announcer != p.Holder(t, 0) || p.term(t, 0) != term {
-			t.Errorf("%s announces and the Lease is %s, want no change from %s", announcer, p.term(t, 0), term)
-		}
 	})
 	p.runWithoutAgreement(t, "a standby's interface is renamed", func(t *testing.T, p pool) {
 		standby := p.standbys(t)[0]
@@ -118,9 +103,6 @@ func TestSevenDirectors(t *testing.T) {
 			rigtest.Sh(t, standby.Name, "ip link set eth0 name uplink0 && ip link set uplink0 up")
 			p.awaitSettled(t)
 		})
-	})
-	p.runWithoutAgreement(t, "the holder loses power", func(t *testing.T, p pool) {
-		p.wantOneSuccessor(t, p.standbys(t), func() { p.Holder(t, 0).PowerOff(t) })
 	})
 }
 
@@ -190,20 +172,4 @@ func (p pool) wantOneSuccessor(t *testing.T, survivors []*rigtest.Node, failure 
 	if moves != 1 {
 		t.Errorf("the Lease moved %d times, want once", moves)
 	}
-}
-
-// wantStableWhileSilent silences the holder's gossip until all standbys consider it dead. Its node
-// still answers probes, so no role may change.
-func (p pool) wantStableWhileSilent(t *testing.T, silence func() (restore func())) {
-	t.Helper()
-	standbys := p.standbys(t)
-	p.wantStableRoles(t, func() {
-		restore := silence()
-		for _, node := range standbys {
-			node.Director.AwaitMetric(t, 30*time.Second, rigtest.GossipMembersSeries, float64(len(standbys)-1))
-		}
-		time.Sleep(3 * time.Second)
-		restore()
-		p.awaitSettled(t)
-	})
 }
