@@ -145,8 +145,8 @@ test-partitions: ## Run the election through every partition of a small site, in
 	$(GO) test -count=1 -timeout 60m ./internal/election -run 'TestPartitions$$' -all-partitions -partition-seed $(or $(SEED),1)
 
 .PHONY: test-simulation
-test-simulation: ## Run schedules of faults on a simulated pool: SEEDS=20 from SEED=1, or FOR=2m of wall time. SEED alone runs one, and REPLAY=FILE a saved one.
-	cd test/simulation && $(GO) test -count=1 -timeout 0 -run '^TestSchedules$$' -args -seed $(or $(SEED),1) \
+test-simulation: ## Run scenarios and random faults on a simulated pool: SEEDS=20, or FOR=2m of wall time. SEED=7 or REPLAY=FILE runs only that schedule.
+	cd test/simulation && $(GO) test -count=1 -timeout 0 $(if $(SEED)$(REPLAY),-run '^TestSchedules$$') -args -seed $(or $(SEED),1) \
 	  -seeds $(or $(SEEDS),$(if $(SEED)$(REPLAY),1,20)) -for $(or $(FOR),0) $(if $(REPLAY),-replay '$(abspath $(REPLAY))')
 
 .PHONY: test-api

@@ -57,6 +57,13 @@ func TestProgrammerDoesNotDependOnItsCallers(t *testing.T) {
 	}
 }
 
+// A client would add hundreds of packages to each build of the simulation with the race detector.
+func TestSimulationHasNoKubernetesClient(t *testing.T) {
+	if slices.Contains(dependencies(t, "-test", "./test/simulation"), "k8s.io/client-go/rest") {
+		t.Error("test/simulation depends on k8s.io/client-go/rest")
+	}
+}
+
 func TestNetstateUsesOnlyTheStandardLibrary(t *testing.T) {
 	for _, dependency := range dependencies(t, "./internal/netstate") {
 		first, _, _ := strings.Cut(dependency, "/")
