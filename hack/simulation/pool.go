@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/netip"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"testing"
@@ -44,6 +45,8 @@ const (
 	startBound = 2 * time.Second
 	// shutdownTime lets the timers of ended processes expire, because a bubble must not outlive its goroutines.
 	shutdownTime = time.Minute
+	// maxWallTime ends a run whose time stands still, because make test-simulation has no other timeout.
+	maxWallTime = 10 * time.Minute
 )
 
 // Gateway is the next hop of the nodes' default route.
@@ -90,6 +93,11 @@ type Pool struct {
 // over. It prints the directors' logs if the test fails.
 func Run(t *testing.T, options Options, scenario func(*testing.T, *Pool)) {
 	t.Helper()
+	watchdog := time.AfterFunc(maxWallTime, func() {
+		debug.SetTraceback("all")
+		panic(t.Name() + " hangs: look for a goroutine of its bubble that is not durably blocked")
+	})
+	defer watchdog.Stop()
 	synctest.Test(t, func(t *testing.T) {
 		var logs bytes.Buffer
 		p := newPool(t, options, &logs)
