@@ -34,6 +34,7 @@ type model struct {
 	records       []Record
 	starved       periods
 	observations  []Observation
+	transitions   []Transition
 	// noRouter is true if the nodes have no route through a router on the LAN.
 	noRouter bool
 }

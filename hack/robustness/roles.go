@@ -6,6 +6,9 @@ import (
 	"time"
 )
 
+// refreshInterval is the default time between two periodic announcements.
+const refreshInterval = time.Minute
+
 // Observation is the state of the announcements from a time on.
 type Observation struct {
 	At time.Duration
@@ -44,7 +47,7 @@ func (s Schedule) ForRoles() Schedule {
 // clients cannot see, because kernels answer for a missing director and two directors forward alike.
 func CheckRoles(h History) *Report {
 	m, report := newModel(h), &Report{}
-	m.observations = h.Observations
+	m.observations, m.transitions = h.Observations, h.Transitions
 	noteEvents(report, h.Records)
 	m.checkOutages(report, DR, slices.DeleteFunc(h.requestsFor(DR), m.waitedForShortPause))
 	m.checkAnnouncers(report)
@@ -126,9 +129,33 @@ func (m *model) checkRouter(report *Report) {
 	}
 	for _, p := range m.when(misled) {
 		if length := p.to - p.from; length > observableBound {
-			report.add(true, finding(p.from, "the router sent to %s for %s, although %s announced", m.observed(p.from).RouterEntry, length, m.serving(p.from)[0]))
+			entry, announcer := m.observed(p.from).RouterEntry, m.serving(p.from)[0]
+			report.add(p.to > m.announcedAgainAt(p.from), finding(p.from, "the router sent to %s for %s, although %s announced", entry, length, announcer))
 		}
 	}
+}
+
+// announcedAgainAt returns when an entry that is wrong at a time must have been corrected after a partition, or 0.
+// The active director learns of its end by gossip from the other side. Without that, the next periodic announcement does it.
+func (m *model) announcedAgainAt(from time.Duration) (deadline time.Duration) {
+	for _, r := range m.records {
+		misleads := period{r.Undone, r.Undone + electionBound}
+		if r.is(LoseInbound) {
+			misleads.from = r.Began // The router still receives that director's announcements.
+		}
+		if !r.disconnects() || r.is(PowerCut) || !r.hits(Directors...) || !misleads.overlaps(at(from)) {
+			continue
+		}
+		runsOnSide := func(cutOff bool, t time.Duration) bool {
+			return slices.ContainsFunc(Directors, func(host string) bool {
+				blocked := m.during(at(t), func(other Record) bool { return other.is(BlockGossip) && other.hits(host) })
+				return r.hits(host) == cutOff && m.runs(Director, host, t) && m.connected(host, t) && !blocked
+			})
+		}
+		meet := func(t time.Duration) bool { return runsOnSide(true, t) && runsOnSide(false, t) }
+		deadline = max(deadline, min(m.deadline(from, electionBound, meet), from+refreshInterval))
+	}
+	return deadline
 }
 
 // hasCause reports whether a recent event explains an activation. It must have hit a director that was active, or
@@ -147,7 +174,11 @@ func (m *model) hasCause(activation Transition) bool {
 
 // wasActive reports whether one of the hosts announced before the end of a period.
 func (m *model) wasActive(hosts []string, p period) bool {
-	return slices.ContainsFunc(m.observations, func(o Observation) bool {
+	// A term can be too short for any observation.
+	activated := slices.ContainsFunc(m.transitions, func(t Transition) bool {
+		return t.Active && slices.Contains(hosts, t.Director) && p.from <= t.At && t.At < p.to
+	})
+	return activated || slices.ContainsFunc(m.observations, func(o Observation) bool {
 		applies := o.At < p.to && (o.At >= p.from || o.At == m.observed(p.from).At)
 		return applies && Event{Hosts: o.Announcers}.hits(hosts...)
 	})

@@ -22,15 +22,17 @@ func TestCheckRoles(t *testing.T) {
 		observations []Observation
 		want         string
 	}{
-		"a takeover":                           {"10s 40s disconnect director1", takeover(11 * s), ""},
-		"no takeover":                          {"10s 40s disconnect director1", takeover(21 * s), "no director announced for 11s"},
-		"a takeover after a standby's failure": {"10s 40s disconnect director3", takeover(11 * s), "director2 became active"},
-		"a takeover long after its cause":      {"10s 1s drain director1", takeover(32 * s), "director2 became active"},
-		"a handover":                           {"10s 40s drain director1", overlap(s / 2), ""},
-		"a handover that does not end":         {"10s 40s drain director1", overlap(2 * s), "announced for 2s"},
-		"a holder without the API server":      {"10s 40s block-api director1", overlap(2 * s), ""},
-		"a lasting split brain":                {"10s 40s block-api director1", overlap(11 * s), "announced for 11s"},
-		"a missing announcement":               {"10s 40s drain director1", []Observation{seen(10*s, third, second)}, "the router sent to director3"},
+		"a takeover":                            {"10s 40s disconnect director1", takeover(11 * s), ""},
+		"no takeover":                           {"10s 40s disconnect director1", takeover(21 * s), "no director announced for 11s"},
+		"a takeover after a standby's failure":  {"10s 40s disconnect director3", takeover(11 * s), "director2 became active"},
+		"a takeover long after its cause":       {"10s 1s drain director1", takeover(32 * s), "director2 became active"},
+		"a handover":                            {"10s 40s drain director1", overlap(s / 2), ""},
+		"a handover that does not end":          {"10s 40s drain director1", overlap(2 * s), "announced for 2s"},
+		"a holder without the API server":       {"10s 40s block-api director1", overlap(2 * s), ""},
+		"a lasting split brain":                 {"10s 40s block-api director1", overlap(11 * s), "announced for 11s"},
+		"a late announcement after a partition": {"1s 9s disconnect director1", []Observation{seen(5*s, second, second), seen(10*s, first, second), seen(15*s, second, second)}, ""},
+		"no announcement after a partition":     {"1s 9s disconnect director1", []Observation{seen(5*s, second, second), seen(10*s, first, second)}, "the router sent to director1"},
+		"a missing announcement":                {"10s 40s drain director1", []Observation{seen(10*s, third, second)}, "the router sent to director3"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			schedule, err := Parse(tc.event)
