@@ -91,6 +91,8 @@ type Pool struct {
 
 // Run starts a pool in a new bubble, and calls scenario once the first director is active and all others could take
 // over. It prints the directors' logs if the test fails.
+//
+// Calls must not overlap: a director that starts moves the ticks of all others in the process. See wakeup.AlignTicks.
 func Run(t *testing.T, options Options, scenario func(*testing.T, *Pool)) {
 	t.Helper()
 	watchdog := time.AfterFunc(maxWallTime, func() {

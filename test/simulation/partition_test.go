@@ -107,8 +107,7 @@ func cutsGossipAndAPI(t *testing.T, p *pool, active, standby *node) {
 	p.WantNoLoss(t, func() {
 		heal = active.Cut(simulation.API, simulation.Gossip)
 		p.AwaitActive(t, electionBound, standby)
-		// docs/dev/design-election.md gives the time to yield to announcements.
-		if announcer := awaitSingleAnnouncer(t, p, 2*time.Second); announcer != standby {
+		if announcer := awaitSingleAnnouncer(t, p, electionBound); announcer != standby {
 			t.Errorf("%s announces, but %s holds the Lease", announcer, standby)
 		}
 	})

@@ -33,7 +33,6 @@ type (
 func run(t *testing.T, name string, options simulation.Options, s scenario) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {
-		t.Parallel()
 		simulation.Run(t, options, func(t *testing.T, p *pool) {
 			s(t, p, p.Directors[0], p.Directors[1])
 			p.AwaitSettled(t)

@@ -1,9 +1,11 @@
 package simulation
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"sync"
@@ -25,15 +27,26 @@ var (
 // scheduleLength keeps the logs of a failure short.
 const scheduleLength = 4 * time.Minute
 
-// TestSchedules runs the schedules of the robustness suite on all CPUs, until one fails.
+// TestSchedules runs the schedules of the robustness suite.
 func TestSchedules(t *testing.T) {
-	scheduleOf := func(seed uint64) robustness.Schedule { return robustness.Generate(seed, scheduleLength) }
-	replayArgument := ""
-	if *replay != "" {
-		schedule := readSchedule(t, *replay)
-		scheduleOf = func(uint64) robustness.Schedule { return schedule }
-		replayArgument = fmt.Sprintf(" REPLAY=%q", *replay)
+	if *seeds > 1 || *wallTime > 0 {
+		runSeeds(t)
+		return
 	}
+	schedule, command := robustness.Generate(*firstSeed, scheduleLength), fmt.Sprint("make test-simulation SEED=", *firstSeed)
+	if *replay != "" {
+		schedule = readSchedule(t, *replay)
+		command += " REPLAY=" + *replay
+	}
+	simulation.Run(t, siteOf(*firstSeed), func(t *testing.T, p *pool) {
+		// A passing test shows its log only with -v.
+		defer func() { fmt.Printf("Simulated %s with the seed %d.\n", p.Elapsed().Round(time.Second), *firstSeed) }()
+		play(t, p, schedule, command)
+	})
+}
+
+// runSeeds runs seeds on all CPUs until one fails. Each needs a process of its own; see simulation.Run.
+func runSeeds(t *testing.T) {
 	began := time.Now()
 	remains := func(index uint64) bool {
 		if *wallTime > 0 {
@@ -41,28 +54,38 @@ func TestSchedules(t *testing.T) {
 		}
 		return index < *seeds
 	}
-	var next, started atomic.Uint64
+	var next, passed atomic.Uint64
 	var simulated atomic.Int64
 	var workers sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
 			for index := next.Add(1) - 1; remains(index) && !t.Failed(); index = next.Add(1) - 1 {
-				seed := *firstSeed + index
-				t.Run(fmt.Sprint(seed), func(t *testing.T) {
-					command := fmt.Sprintf("make test-simulation SEED=%d%s", seed, replayArgument)
-					simulation.Run(t, siteOf(seed), func(t *testing.T, p *pool) {
-						defer func() { simulated.Add(int64(p.Elapsed())) }()
-						started.Add(1)
-						play(t, p, scheduleOf(seed), command)
-					})
-				})
+				length, err := runSeed(t.Context(), *firstSeed+index)
+				if err != nil {
+					t.Errorf("seed %d: %v", *firstSeed+index, err)
+					return
+				}
+				passed.Add(1)
+				simulated.Add(int64(length))
 			}
 		})
 	}
 	workers.Wait()
-	// A passing test shows its log only with -v, which would also print a line for each seed.
-	fmt.Printf("Simulated %s with %d seeds from %d in %s.\n",
-		time.Duration(simulated.Load()).Round(time.Second), started.Load(), *firstSeed, time.Since(began).Round(100*time.Millisecond))
+	fmt.Printf("Simulated %s in %s: %d seeds from %d on passed.\n",
+		time.Duration(simulated.Load()), time.Since(began).Round(time.Second), passed.Load(), *firstSeed)
+}
+
+func runSeed(ctx context.Context, seed uint64) (simulated time.Duration, _ error) {
+	child := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestSchedules$", "-test.cpu=1", fmt.Sprint("-seed=", seed), "-replay="+*replay)
+	output, err := child.CombinedOutput()
+	var length string
+	if err == nil {
+		_, err = fmt.Sscanf(string(output), "Simulated %s", &length)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("%w\n%s", err, output)
+	}
+	return time.ParseDuration(length)
 }
 
 // TestSavedSchedules runs the schedules that have found faults, here or on the rig.
@@ -73,7 +96,6 @@ func TestSavedSchedules(t *testing.T) {
 	}
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
-			t.Parallel()
 			simulation.Run(t, simulation.Options{Directors: len(robustness.Directors)}, func(t *testing.T, p *pool) {
 				play(t, p, readSchedule(t, file), fmt.Sprintf("go test ./test/simulation -run '%s'", t.Name()))
 			})
