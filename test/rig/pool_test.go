@@ -96,16 +96,27 @@ func long(scenario func(*testing.T, pool)) func(*testing.T, pool) {
 	}
 }
 
+// wantAgreement compares the Lease with the statuses until the test ends. If no sample was past the grace period
+// by then, it compares the final state for that long, so that a short scenario cannot pass unchecked.
 func (p pool) wantAgreement(t *testing.T) {
 	t.Helper()
-	report := agreement.Start(context.Background(), agreement.Options{
-		Reader: p.API, Pool: "default", Lease: rigtest.LeaseKey(0), VirtualServer: client.ObjectKey{Namespace: "default", Name: "web"},
-		Grace: 10 * time.Second, // An emulated director that has just started writes its status late.
-	})
+	const grace = 10 * time.Second // An emulated director that has just started writes its status late.
+	options := agreement.Options{
+		Reader: p.API, Pool: "default", Lease: rigtest.LeaseKey(0), VirtualServer: client.ObjectKey{Namespace: "default", Name: "web"}, Grace: grace,
+	}
+	report := agreement.Start(context.Background(), options)
 	t.Cleanup(func() {
-		// A scenario may end before any sample is past the grace period, which Err would report.
-		if result := report(); !t.Skipped() && (result.Samples == 0 || len(result.Disagreements) > 0) {
-			t.Errorf("%v: %+v", result.Err(), result.Disagreements)
+		result := report()
+		if t.Skipped() || t.Failed() && result.Evaluated == 0 {
+			return
+		}
+		if result.Evaluated == 0 {
+			report = agreement.Start(context.Background(), options)
+			time.Sleep(grace + 4*time.Second)
+			result = report()
+		}
+		if err := result.Err(); err != nil {
+			t.Errorf("%v: %+v", err, result.Disagreements)
 		}
 	})
 }
@@ -188,19 +199,20 @@ func (p pool) wantOnlyAnnouncer(t *testing.T, want *rigtest.Node) {
 	}
 }
 
-// stillHolds reports whether a node still holds the Lease. It tolerates one way of losing it: the
-// Lease expired, which happens when a starting process leaves the holder no emulated CPU time.
+// stillHolds reports whether a node still holds the Lease. In virtual time, any loss ends the test. In real time,
+// it tolerates an expired Lease, because a starting process can leave the holder no emulated CPU time.
 func (p pool) stillHolds(t *testing.T, node *rigtest.Node) bool {
 	t.Helper()
 	holder := p.Holder(t, 0)
-	if holder != node {
-		t.Logf("the Lease moved from %s to %v", node, holder)
-		if holder == nil {
-			t.FailNow()
-		}
-		awaitActivation(t, holder, nil, "Expired")
+	if holder == node {
+		return true
 	}
-	return holder == node
+	if holder == nil || rigtest.VirtualTime() {
+		t.Fatalf("the Lease moved from %s to %v", node, holder)
+	}
+	t.Logf("the Lease moved from %s to %s", node, holder)
+	awaitActivation(t, holder, nil, "Expired")
+	return false
 }
 
 // awaitActivation waits until a Director reports a transition to active, for one of the reasons,

@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -140,14 +141,21 @@ func TestScrapesDoNotMoveTheLease(t *testing.T) {
 	active := s.awaitStableHolder(t)
 	s.wantStableRoles(t, func() {
 		var scrapers sync.WaitGroup
+		var answered atomic.Bool
 		for range 8 {
 			scrapers.Go(func() {
 				for began := time.Now(); time.Since(began) < 20*time.Second; time.Sleep(100 * time.Millisecond) {
-					_, _ = active.Director.Scrape(t.Context()) // The director refuses some of these.
+					// The director refuses some of these.
+					if _, err := active.Director.Scrape(t.Context()); err == nil {
+						answered.Store(true)
+					}
 				}
 			})
 		}
 		scrapers.Wait()
+		if !answered.Load() && rigtest.VirtualTime() {
+			t.Error("the director answered no scrape, so it was not under load")
+		}
 		rigtest.Eventually(t, time.Minute, func() error {
 			if metrics, err := active.Director.Scrape(t.Context()); len(metrics) < 18000 {
 				return errors.Join(err, fmt.Errorf("a scrape has %d series, want at least 18,000", len(metrics)))

@@ -30,22 +30,30 @@ func Requests(t *testing.T, address string, n int) load.Summary {
 }
 
 // Traffic sends requests from a host until the returned function is called or the test ends. That
-// function logs the summary and returns it. The default network is TCP.
+// function logs the summary and returns it. In virtual time, it fails the test if no request was sent,
+// because such a summary shows no loss and no outage. The default network is TCP.
 func Traffic(t *testing.T, host string, options load.Options) (stop func() load.Summary) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	began := time.Now()
 	options.Dial, options.MaxStall = network.Dial(host), maxStall
 	recorder, wait := load.Start(ctx, options)
-	stop = sync.OnceValue(func() load.Summary {
+	summarize := sync.OnceValue(func() load.Summary {
 		cancel()
 		wait()
 		sum := load.Summarize(recorder.Results(began, time.Now()))
 		t.Logf("%s to %s: %d requests, %d failed, outage %s, %v %v", host, options.Address, sum.Requests, sum.Failed, sum.Outage, sum.PerServer, sum.Errors)
 		return sum
 	})
-	t.Cleanup(func() { stop() })
-	return stop
+	t.Cleanup(func() { summarize() })
+	return func() load.Summary {
+		t.Helper()
+		sum := summarize()
+		if sum.Requests == 0 && VirtualTime() {
+			t.Errorf("%s sent no request to %s", host, options.Address)
+		}
+		return sum
+	}
 }
 
 // portCounter hands out source ports that no other connection of the test uses. A director could
