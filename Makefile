@@ -195,6 +195,18 @@ test-rig-half-1:
 test-rig-half-2:
 	$(RIG) -timeout $(VIRTUAL_TIMEOUT) -skip '^Test[A-L]' ./test/rig -args -virtual-time
 
+.PHONY: test-rig-all rig-releases
+test-rig-all: rig-releases ## Run all scenarios of the rig in virtual time, except those that have passed with the same programs and tests. RUN=PATTERN selects scenarios, FOR=30m starts none after that time, GUESTS=2 run at once, SILENCE=30m ends one that prints nothing, and RESULTS=DIR keeps results and logs. KERNEL, STORE, FLOW_CACHE and PRODUCT work as for test-rig.
+	$(GO) build -buildvcs=false -o $(OUT)/rigall ./hack/rigall
+	exec $(OUT)/rigall -run '$(RUN)' $(if $(FOR),-for $(FOR)) $(if $(GUESTS),-guests $(GUESTS)) $(if $(SILENCE),-silence $(SILENCE)) \
+	  $(if $(RESULTS),-results '$(RESULTS)') -- -previous $(abspath out/previous/bin) $(if $(FLOW_CACHE),-flow-cache) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
+# The earlier releases that some scenarios run.
+rig-releases:
+	rm -rf out/previous && mkdir -p out/previous && git archive $(ROLLBACK_TO) | tar -x -C out/previous
+	$(GO) -C out/previous build -buildvcs=false -o bin/ ./cmd/director ./cmd/realserver
+	$(call build_release,0.3.0,2726f18)
+	$(call build_release,0.6.0,130f3478)
+
 .PHONY: test-rig-ci test-rig-ci-1 test-rig-ci-2
 test-rig-ci: ## Run one scenario of test-rig-virtual for each main feature. test/rig/ci.txt lists them.
 	@$(MAKE) -j3 --output-sync=target test-rig-ci-1 test-rig-ci-2 test-rig-ci-3
@@ -242,11 +254,12 @@ e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PA
 
 .PHONY: $(PARTS:%=e2e-%) e2e-rollback
 e2e-rig:
-	rm -rf out/previous && mkdir -p out/previous && git archive $(ROLLBACK_TO) | tar -x -C out/previous
-	$(GO) -C out/previous build -buildvcs=false -o bin/ ./cmd/director ./cmd/realserver
-	$(call build_release,0.3.0,2726f18)
-	$(call build_release,0.6.0,130f3478)
-	$(RIG) -timeout $(if $(VIRTUAL_TIME),$(VIRTUAL_TIMEOUT),150m) ./test/rig -args -all $(if $(VIRTUAL_TIME),-virtual-time) -previous $(abspath out/previous/bin)
+ifneq ($(VIRTUAL_TIME),)
+	$(MAKE) test-rig-all RUN= FOR= FLOW_CACHE= PRODUCT=
+else
+	$(MAKE) rig-releases
+	$(RIG) -timeout 150m ./test/rig -args -all -previous $(abspath out/previous/bin)
+endif
 	$(MAKE) robustness FOR=3m
 	$(MAKE) robustness REPLAY=test/robustness/testdata
 	$(MAKE) robustness-lifecycle

@@ -118,7 +118,7 @@ func (s *apiServer) start(ctx context.Context, assets, product, kubeletPort stri
 	}
 	s.environment = &envtest.Environment{
 		ControlPlane: envtest.ControlPlane{APIServer: server}, BinaryAssetsDirectory: assets,
-		CRDDirectoryPaths: []string{filepath.Join(product, "config", "crd")}, ErrorIfCRDPathMissing: true,
+		CRDDirectoryPaths: []string{crdDir(product)}, ErrorIfCRDPathMissing: true,
 		CRDInstallOptions:        envtest.CRDInstallOptions{MaxTime: startTimeout},
 		ControlPlaneStartTimeout: startTimeout, ControlPlaneStopTimeout: startTimeout,
 	}
@@ -186,17 +186,28 @@ func (s *apiServer) tokenFile() []byte {
 	return file
 }
 
-func (s *apiServer) installRBAC(ctx context.Context, kubectl, product string) error {
-	args := []string{"--kubeconfig", s.kubeconfig(), "--namespace", objects.Namespace, "create", "--validate=false"}
+func crdDir(product string) string { return filepath.Join(product, "config", "crd") }
+
+func rbacFiles(product string) (files []string, err error) {
 	// Older checkouts have no manager, so a pattern may match nothing.
 	for _, pattern := range []string{"rbac/*role*.yaml", "manager/rbac.yaml"} {
-		files, err := filepath.Glob(filepath.Join(product, "config", pattern))
+		matches, err := filepath.Glob(filepath.Join(product, "config", pattern))
 		if err != nil {
-			return err
+			return nil, err
 		}
-		for _, file := range files {
-			args = append(args, "-f", file)
-		}
+		files = append(files, matches...)
+	}
+	return files, nil
+}
+
+func (s *apiServer) installRBAC(ctx context.Context, kubectl, product string) error {
+	args := []string{"--kubeconfig", s.kubeconfig(), "--namespace", objects.Namespace, "create", "--validate=false"}
+	files, err := rbacFiles(product)
+	if err != nil {
+		return err
+	}
+	for _, file := range files {
+		args = append(args, "-f", file)
 	}
 	if _, err := machine.Run(ctx, "", kubectl, args...); err != nil {
 		return fmt.Errorf("installing the RBAC rules: %w", err)

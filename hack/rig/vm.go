@@ -25,6 +25,8 @@ import (
 )
 
 const (
+	// guestAgent is the package of the guest's first process.
+	guestAgent = "./hack/lab/agent"
 	// guestCPUs is 2 because with one CPU all hosts would stall while a program starts on one of them.
 	guestCPUs = 2
 	// bootTimeout is for one attempt. A boot takes less than 10 s on an idle machine.
@@ -141,7 +143,7 @@ func prepare(ctx context.Context, tools *toolchain.Toolchain, config Config, dir
 		return err
 	})
 	group.Go(func() (err error) {
-		if agent, err = build(preparing, tools, tools.Root, "./hack/lab/agent"); err != nil {
+		if agent, err = build(preparing, tools, tools.Root, guestAgent); err != nil {
 			return err
 		}
 		files, err = buildPrograms(preparing, tools, config)

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -111,50 +112,68 @@ func Main(m *testing.M, options Options) {
 }
 
 func runInGuest(ctx context.Context, options Options) (code int, err error) {
-	began := time.Now()
-	choice, err := machine.ParseChoice(*kernel)
+	if *workerMode != "" {
+		return runWorker(ctx, options)
+	}
+	config, err := options.config(ctx)
 	if err != nil {
 		return 0, err
 	}
-	native, listFiles := options.Native != nil, guestFiles
+	return withRig(ctx, config, func(r *rig.Rig) (int, error) { return execTests(ctx, r, config, os.Stdout, os.Stderr) })
+}
+
+// config downloads the files that the options and flags select.
+func (o Options) config(ctx context.Context) (rig.Config, error) {
+	choice, err := machine.ParseChoice(*kernel)
+	if err != nil {
+		return rig.Config{}, err
+	}
+	native, listFiles := o.Native != nil, guestFiles
 	if native {
-		listFiles = options.Native
+		listFiles = o.Native
 	}
 	files, err := listFiles(ctx)
 	if err != nil {
-		return 0, err
+		return rig.Config{}, err
 	}
-	if err := options.addFiles(ctx, files); err != nil {
-		return 0, err
+	if err := o.addFiles(ctx, files); err != nil {
+		return rig.Config{}, err
 	}
-	systemd, err := options.needsSystemd(ctx)
-	if err != nil {
-		return 0, err
+	systemd, err := o.needsSystemd(ctx)
+	if err == nil && systemd {
+		err = addSystemdFiles(files)
 	}
-	if systemd {
-		if err := addSystemdFiles(files); err != nil {
-			return 0, err
-		}
-	}
-	r, err := rig.Start(ctx, rig.Config{
-		Product: *product, Commands: options.commands(), Tools: []string{"./hack/lab/responder"},
-		Files: files, Kernel: choice, MemoryMiB: 3072, CoarseTimers: true, VirtualTime: options.VirtualTime || *virtual,
+	return rig.Config{
+		Product: *product, Commands: o.commands(), Tools: []string{"./hack/lab/responder"},
+		Files: files, Kernel: choice, MemoryMiB: 3072, CoarseTimers: true, VirtualTime: o.VirtualTime || *virtual,
 		Env: rig.EmulationEnv(), Progress: os.Stdout, Native: native, Systemd: systemd,
-	})
+	}, err
+}
+
+// withRig starts a rig for the duration of a function that returns an exit status.
+func withRig(ctx context.Context, config rig.Config, use func(*rig.Rig) (int, error)) (code int, err error) {
+	began := time.Now()
+	r, err := rig.Start(ctx, config)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
-	if !native {
+	if !config.Native {
 		if err := tuneGuest(ctx, r); err != nil {
 			return 0, err
 		}
 	}
 	fmt.Fprintf(os.Stdout, "the rig started in %s\n", time.Since(began).Round(100*time.Millisecond))
+	return use(r)
+}
+
+// execTests runs the test binary in the guest, with this process's flags and further ones.
+func execTests(ctx context.Context, r *rig.Rig, config rig.Config, stdout, stderr io.Writer, flags ...string) (int, error) {
 	// go test passes a log file that exists only outside the guest.
 	args := slices.DeleteFunc(slices.Clone(os.Args[1:]), func(arg string) bool { return strings.HasPrefix(arg, "-test.testlogfile") })
-	code, err = r.Exec(ctx, wire.Streams{Stdout: os.Stdout, Stderr: os.Stderr}, append([]string{network.BinDir + "/test", "-in-guest"}, args...)...)
-	if err != nil && !native {
+	command := slices.Concat([]string{network.BinDir + "/test", "-in-guest"}, args, flags)
+	code, err := r.Exec(ctx, wire.Streams{Stdout: stdout, Stderr: stderr}, command...)
+	if err != nil && !config.Native {
 		err = fmt.Errorf("%w\n%s", err, r.Console())
 	}
 	return code, err
