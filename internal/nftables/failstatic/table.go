@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 
@@ -110,12 +109,16 @@ func (t Tables) list(link string, kind set) (vips []netip.Addr, _ error) {
 		return nil, err
 	}
 	defer done()
-	if nft.IsCopy(conn, tableOf(link)) {
-		return nil, nil
+	if isCopy, err := nft.IsCopy(conn, tableOf(link)); isCopy || err != nil {
+		return nil, err
 	}
 	for _, f := range nft.Families {
 		set := kind.in(tableOf(link), f)
-		if !nft.HasSet(conn, set) {
+		found, err := nft.FindSet(conn, set)
+		if err != nil {
+			return nil, err
+		}
+		if !found {
 			continue
 		}
 		elements, err := conn.GetSetElements(set)
@@ -146,11 +149,5 @@ func (t Tables) Interfaces() (links []string) {
 
 // Remove deletes the table of an interface, if it exists.
 func (t Tables) Remove(link string) error {
-	if !slices.Contains(t.Interfaces(), link) {
-		return nil
-	}
-	return t.write(link, func(conn *nftables.Conn) error {
-		conn.DelTable(tableOf(link))
-		return nil
-	})
+	return nft.Namespace(t).DeleteTableOf(armed.in(tableOf(link), nft.IPv4))
 }

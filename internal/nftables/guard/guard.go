@@ -99,8 +99,12 @@ func (g Guard) Ensure(
 	if err := nft.DeleteCopies(conn, tables()...); err != nil {
 		return nil, err
 	}
+	exists, err := nft.FindSet(conn, entrySet{kind: vipKind, family: nft.IPv4}.describe())
+	if err != nil {
+		return nil, err
+	}
 	var added []netstate.GuardKey
-	if nft.HasSet(conn, entrySet{kind: vipKind, family: nft.IPv4}.describe()) {
+	if exists {
 		want.Features = want.Features.withExisting(conn)
 	} else if added, err = entries(ctx); err != nil {
 		return nil, fmt.Errorf("building the guard: %w", err)

@@ -76,7 +76,10 @@ func (o *Observer) Completed() (map[netstate.Path]time.Duration, error) { return
 func (o *Observer) Stop() error {
 	o.Close()
 	conn, err := o.namespace.Connect()
-	if err != nil || !nft.HasSet(conn, waiting.in(o.table, nft.IPv4)) {
+	if err != nil {
+		return err
+	}
+	if found, err := nft.FindSet(conn, waiting.in(o.table, nft.IPv4)); !found {
 		return err
 	}
 	for _, c := range o.chains {

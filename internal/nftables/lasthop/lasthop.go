@@ -122,7 +122,11 @@ func (h *LastHop) namespace() nft.Namespace { return nft.Namespace{NetNS: h.NetN
 // Exists reports whether the kernel has the table, and not just a saved copy.
 func (h *LastHop) Exists() bool {
 	conn, err := h.namespace().Connect()
-	return err == nil && nft.HasSet(conn, vipSet(nft.IPv4)) && !nft.IsCopy(conn, podsTable())
+	if err != nil || !nft.HasSet(conn, vipSet(nft.IPv4)) {
+		return false
+	}
+	isCopy, err := nft.IsCopy(conn, podsTable())
+	return err == nil && !isCopy
 }
 
 // Remove deletes the table, if it exists.
@@ -138,16 +142,7 @@ func (h *LastHop) Remove(ctx context.Context) error {
 func (h *LastHop) remove() error {
 	h.written = nil
 	// Unlike Exists, this finds a saved copy too.
-	conn, err := h.namespace().Connect()
-	found := err == nil && nft.HasSet(conn, vipSet(nft.IPv4))
-	if !found {
-		return nil
-	}
-	err = h.write(func(w *writer) error { w.conn.DelTable(podsTable()); return nil })
-	if err != nil && !nft.IsUnsupported(err) {
-		return fmt.Errorf("removing the nftables table for local pods: %w", err)
-	}
-	return nil
+	return h.namespace().DeleteTableOf(vipSet(nft.IPv4))
 }
 
 // Handshakes returns an observer of the TCP connections that the node forwards to its pods.

@@ -39,16 +39,23 @@ func AcceptAtIngress() Rule { return NewRule(rehookComment, Accept()) }
 // dormantFlag has both byte orders, because google/nftables 0.3.0 decodes the flags in that of the host.
 const dormantFlag = unix.NFT_TABLE_F_DORMANT | unix.NFT_TABLE_F_DORMANT<<24
 
-// IsCopy reports whether a table is dormant.
-func IsCopy(conn *nftables.Conn, table *nftables.Table) bool {
+// IsCopy reports whether a table exists and is dormant.
+func IsCopy(conn *nftables.Conn, table *nftables.Table) (bool, error) {
 	found, err := conn.ListTableOfFamily(table.Name, table.Family)
-	return err == nil && found.Flags&dormantFlag != 0
+	if err != nil && !isAbsent(err) {
+		return false, fmt.Errorf("looking up the nftables table %s: %w", table.Name, err)
+	}
+	return err == nil && found.Flags&dormantFlag != 0, nil
 }
 
 // DeleteCopies deletes those of the tables that are dormant. Writing to one would activate it.
 func DeleteCopies(conn *nftables.Conn, tables ...*nftables.Table) error {
 	for _, table := range tables {
-		if IsCopy(conn, table) {
+		isCopy, err := IsCopy(conn, table)
+		if err != nil {
+			return err
+		}
+		if isCopy {
 			conn.DelTable(table)
 		}
 	}

@@ -72,10 +72,25 @@ func HasSet(conn *nftables.Conn, set *nftables.Set) bool {
 	return err == nil
 }
 
+// FindSet is HasSet for a caller that must not mistake a failed request for a missing set.
+func FindSet(conn *nftables.Conn, set *nftables.Set) (found bool, _ error) {
+	_, err := conn.GetSetByName(set.Table, set.Name)
+	if err != nil && !isAbsent(err) {
+		return false, fmt.Errorf("looking up the set %s of the nftables table %s: %w", set.Name, set.Table.Name, err)
+	}
+	return err == nil, nil
+}
+
+// isAbsent reports whether a lookup failed because the object or nf_tables is missing. See HasNFTables for EINVAL.
+func isAbsent(err error) bool { return IsUnsupported(err) || IsErrno(err, unix.EINVAL) }
+
 // DeleteTableOf deletes the table of a set, if the set exists. Even a failed transaction costs an RCU grace period.
 func (n Namespace) DeleteTableOf(set *nftables.Set) error {
 	conn, err := n.Connect()
-	if err != nil || !HasSet(conn, set) {
+	if err != nil {
+		return err
+	}
+	if found, err := FindSet(conn, set); !found {
 		return err
 	}
 	conn.DelTable(set.Table)

@@ -36,7 +36,10 @@ func (t Tunnels) Set(nodes map[netip.Addr]netip.Addr, complete bool) error {
 	for _, f := range nft.Families {
 		set := nft.Set{Set: nodeMap(f), Exclusive: true}
 		if !complete {
-			set.Elements = t.others(f, nodes)
+			var err error
+			if set.Elements, err = t.others(f, nodes); err != nil {
+				return fmt.Errorf("reading the tunnels to other racks: %w", err)
+			}
 		}
 		for delivery, node := range nodes {
 			if f.Contains(delivery) {
@@ -54,13 +57,16 @@ func (t Tunnels) Set(nodes map[netip.Addr]netip.Addr, complete bool) error {
 }
 
 // others returns the entries in the kernel that are not among nodes.
-func (t Tunnels) others(f nft.Family, nodes map[netip.Addr]netip.Addr) []nftables.SetElement {
+func (t Tunnels) others(f nft.Family, nodes map[netip.Addr]netip.Addr) ([]nftables.SetElement, error) {
 	conn, err := nft.Namespace(t).Connect()
 	if err != nil {
-		return nil // The write fails too.
+		return nil, err
 	}
-	have, _ := conn.GetSetElements(nodeMap(f)) // The table may not exist yet.
-	return slices.DeleteFunc(have, func(e nftables.SetElement) bool { return nodes[nft.ParseAddress(e.Key)].IsValid() })
+	if found, err := nft.FindSet(conn, nodeMap(f)); !found {
+		return nil, err
+	}
+	have, err := conn.GetSetElements(nodeMap(f))
+	return slices.DeleteFunc(have, func(e nftables.SetElement) bool { return nodes[nft.ParseAddress(e.Key)].IsValid() }), err
 }
 
 // Remove deletes the table, if there is one.
