@@ -26,6 +26,14 @@ type counters struct {
 	nat map[telemetry.Target]bool
 	// loopMAC is the address of netstate.OwnPodsEnd, if the node has it.
 	loopMAC string
+	// unsaved means that the last write of the file failed.
+	unsaved bool
+}
+
+func (c *counters) save() error {
+	err := hits.Write(c.file, c.report)
+	c.unsaved = err != nil
+	return err
 }
 
 func (c *counters) restore() error {
@@ -46,10 +54,10 @@ func (c *counters) setServices(services map[flowcache.Service]bool) error {
 		_, exists := c.nat[e.Target]
 		return !exists
 	})
-	if count == len(c.report.Entries) {
+	if count == len(c.report.Entries) && !c.unsaved {
 		return nil
 	}
-	return hits.Write(c.file, c.report)
+	return c.save()
 }
 
 func (c *counters) remove() error {
@@ -58,11 +66,11 @@ func (c *counters) remove() error {
 }
 
 func (c *counters) setDevices(devices []int) error {
-	if slices.Equal(c.report.Devices, devices) {
+	if slices.Equal(c.report.Devices, devices) && !c.unsaved {
 		return nil
 	}
 	c.report.Devices = devices
-	return hits.Write(c.file, c.report)
+	return c.save()
 }
 
 // add records new hits. Its cost does not depend on the number of services. addresses are the node's own.
@@ -90,7 +98,7 @@ func (c *counters) add(ctx context.Context, added map[hits.Path]telemetry.Volume
 			e.NextHops = union(e.NextHops, owners[e.MAC])
 		}
 	}
-	return errors.Join(err, hits.Write(c.file, c.report))
+	return errors.Join(err, c.save())
 }
 
 // union keeps earlier addresses, because the kernel forgets a neighbor that is idle or down.

@@ -62,7 +62,7 @@ type Reconciler struct {
 	cache    *program.Cache
 	applied  flowcache.Desired
 	counters counters
-	// idle means that the last reconcile had nothing to cache.
+	// idle means that the last reconcile had nothing to cache, and that the cache is stopped.
 	idle bool
 }
 
@@ -92,7 +92,7 @@ func (r *Reconciler) Run(ctx context.Context) {
 		r.warn(errors.Join(tagger.Remove(ctx), r.removeExcept(nil)))
 		return
 	}
-	defer r.stop(context.WithoutCancel(ctx))
+	defer func() { r.warn(r.stop(context.WithoutCancel(ctx))) }()
 	var nextAudit time.Time
 	for {
 		select {
@@ -143,12 +143,10 @@ func (r *Reconciler) Remove(context.Context) error {
 }
 
 // stop unloads the cache, and saves its last hits. The qdiscs stay, because changing one drops the queued packets.
-func (r *Reconciler) stop(ctx context.Context) {
-	r.warn(tagger.Remove(ctx))
+func (r *Reconciler) stop(ctx context.Context) error {
+	errs := tagger.Remove(ctx)
 	for _, index := range r.counters.report.Devices {
-		if device, err := netlink.LinkByIndex(index); err == nil {
-			r.warn(tcfilter.Detach(device))
-		}
+		errs = errors.Join(errs, onDevice(index, tcfilter.Detach))
 	}
 	if r.cache != nil {
 		r.collect(ctx)
@@ -156,19 +154,32 @@ func (r *Reconciler) stop(ctx context.Context) {
 		r.cache = nil
 	}
 	r.applied = flowcache.Desired{}
+	return errs
+}
+
+// onDevice changes a device, unless it no longer exists.
+func onDevice(index int, change func(netlink.Link) error) error {
+	device, err := netlink.LinkByIndex(index)
+	if errors.As(err, &netlink.LinkNotFoundError{}) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return change(device)
 }
 
 func (r *Reconciler) reconcile(ctx context.Context, desired flowcache.Desired) (status flowcache.Status, err error) {
 	if !desired.Caches(netstate.TCP) && !desired.Caches(netstate.UDP) {
 		if !r.idle {
-			r.stop(ctx)
+			err = r.stop(ctx)
 		}
-		r.idle = true
+		r.idle = err == nil
 		if desired.Uninstalled {
 			// The agent cannot decide this when it exits, because Helm has deleted its permissions by then.
-			return status, r.Remove(ctx)
+			return status, errors.Join(err, r.Remove(ctx))
 		}
-		return status, r.counters.setServices(desired.Services)
+		return status, errors.Join(err, r.counters.setServices(desired.Services))
 	}
 	r.idle = false
 	if r.cfg.Refusal != nil {
@@ -180,7 +191,7 @@ func (r *Reconciler) reconcile(ctx context.Context, desired flowcache.Desired) (
 		}
 	}
 	if err := r.update(desired); err != nil {
-		r.stop(ctx)
+		r.warn(r.stop(ctx))
 		return status, err
 	}
 	t, err := observe(ctx, desired.Pods)
@@ -247,11 +258,7 @@ func (r *Reconciler) removeExcept(keep []int) error {
 		if slices.Contains(keep, index) {
 			continue
 		}
-		device, err := netlink.LinkByIndex(index)
-		if err == nil {
-			err = tcfilter.Remove(device)
-		}
-		if err != nil && !errors.As(err, &netlink.LinkNotFoundError{}) {
+		if err := onDevice(index, tcfilter.Remove); err != nil {
 			return err
 		}
 	}

@@ -94,10 +94,7 @@ func (s *site) chain(content string) {
 }
 
 func (s *site) unload() {
-	s.must(s.node.Do(func() error {
-		s.stop(context.Background())
-		return nil
-	}))
+	s.must(s.node.Do(func() error { return s.stop(context.Background()) }))
 }
 
 // sync reconciles, and checks the reason of the status.
