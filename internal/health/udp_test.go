@@ -1,8 +1,13 @@
 package health
 
 import (
+	"context"
+	"errors"
 	"net"
+	"net/netip"
+	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/net/dns/dnsmessage"
 
@@ -95,5 +100,27 @@ func TestDNSCheck(t *testing.T) {
 				t.Errorf("query = %s %s, want %s %s", got.Name, got.Type, tc.name, tc.kind)
 			}
 		})
+	}
+}
+
+// A check with an optional reply would take a datagram that was never sent for a success.
+func TestUDPExchangeReportsEachFailedStep(t *testing.T) {
+	server := netip.MustParseAddrPort(udpServer(t, func(in []byte) [][]byte { return [][]byte{in} }))
+	noSocket := net.Dialer{Control: func(string, string, syscall.RawConn) error { return syscall.EMFILE }}
+	for name, tc := range map[string]struct {
+		dialer net.Dialer
+		size   int
+		want   error
+	}{
+		"opening the socket": {noSocket, 1, ErrInconclusive},
+		"sending":            {size: 1 << 16, want: syscall.EMSGSIZE},
+		"none":               {size: 1},
+	} {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		err := exchange(ctx, &tc.dialer, server, make([]byte, tc.size), func([]byte) (bool, error) { return true, nil })
+		cancel()
+		if !errors.Is(err, tc.want) {
+			t.Errorf("%s: error = %v, want %v", name, err, tc.want)
+		}
 	}
 }

@@ -130,3 +130,28 @@ func TestInformerListsAgainOnlyAfterAPossibleRestore(t *testing.T) {
 		}
 	}
 }
+
+// A check stops its stream if the API server is behind, so it must not start without one.
+func TestOnlyAResumedWatchIsChecked(t *testing.T) {
+	for name, tc := range map[string]struct {
+		failure              error
+		followsList, checked bool
+	}{
+		"resumed":      {checked: true},
+		"after a list": {followsList: true},
+		"refused":      {failure: apierrors.NewResourceExpired("")},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &failingServer{incident: incident{failure: tc.failure, version: "100"}, start: time.Now()}
+			if tc.failure != nil {
+				s.duration = time.Hour
+			}
+			r := &resumer{source: &toolscache.ListWatch{ListWithContextFunc: s.list, WatchFuncWithContext: s.watch}, listed: tc.followsList}
+			defer r.endCheck()
+			_, err := r.watch(t.Context(), metav1.ListOptions{ResourceVersion: "100"})
+			if checked := r.check != nil; checked != tc.checked || !errors.Is(err, tc.failure) {
+				t.Errorf("%s: checked = %t, error = %v; want %t, %v", name, checked, err, tc.checked, tc.failure)
+			}
+		})
+	}
+}
