@@ -19,6 +19,8 @@ func newObserver(n *faults.Node) *handshakes.Observer {
 	n.Must(namespace.Ensure(owner))
 	observer := handshakes.AfterIPVS(namespace, table)
 	n.T.Cleanup(observer.Close)
+	// The library hides why a chain was not found.
+	n.BestEffort = []string{"nft.HasChain"}
 	return observer
 }
 

@@ -30,7 +30,7 @@ var everyRequest = flag.Bool("every-request", false, "also fail the requests in 
 type Scenario func(*Node) (operation func() error)
 
 // Sweep runs a scenario once for each request of its operation, and fails that request with ENOMEM.
-// The operation must return an error, or else reach the state of an undisturbed run. After an error,
+// The operation must return that error, or else reach the state of an undisturbed run. After an error,
 // one more call must reach that state. Of the requests with equal stack traces, only the first and
 // the last fail.
 func Sweep(t *testing.T, scenario Scenario) {
@@ -109,8 +109,13 @@ func (n *Node) checkFailure(number int, operation func() error, want []string) {
 		request = <-failed
 	}
 	isCaller := func(function string) bool { return strings.Contains(request, function+":") }
-	if err == nil && slices.ContainsFunc(n.BestEffort, isCaller) {
+	bestEffort := slices.ContainsFunc(n.BestEffort, isCaller)
+	if err == nil && bestEffort {
 		return
+	}
+	// The libraries do not wrap every error.
+	if err != nil && !bestEffort && !strings.Contains(err.Error(), unix.ENOMEM.Error()) {
+		n.T.Errorf("a request of %s failed, but the error names another cause: %v", request, err)
 	}
 	outcome := "the operation reported success"
 	if err != nil {
