@@ -44,23 +44,31 @@ func TestAsymmetricFlows(t *testing.T) {
 			d.Egress = append(d.Egress, netstate.EgressReturn{VIP: service.Key.Addr, Delivery: netstate.DeliveryAddress(node)})
 		}
 	}
+	namePods := func(d *plan.Desired) {
+		for key := range d.State.Destinations {
+			d.Servers[key] = plan.Server{Pod: "web"}
+		}
+	}
 	type changes = []func(*plan.Desired)
 	for name, c := range map[string]struct {
 		changes changes
 		want    []flowKind
 	}{
-		"no server":                {},
-		"a host":                   {changes{host(other, netstate.DR, 1)}, []flowKind{localClients}},
-		"a host behind a tunnel":   {changes{host(other, netstate.TUN, 1)}, []flowKind{localClients}},
-		"a drained host":           {changes{host(other, netstate.DR, 0)}, nil},
-		"a host with NAT":          {changes{host(other, netstate.NAT, 1)}, nil},
-		"only the director itself": {changes{host(own, netstate.DR, 1)}, nil},
-		"a pod on another node":    {changes{podOn(other)}, []flowKind{localClients}},
-		"pods here and elsewhere":  {changes{podOn(own), podOn(other)}, []flowKind{toOwnPods}},
-		"a routed pod with DR":     {changes{directPod(addr("fd00::2"))}, []flowKind{fromOwnPods, localClients}},
-		"an adjacent pod with DR":  {changes{directPod(other)}, []flowKind{localClients}},
-		"egress from this node":    {changes{egressOn(own)}, []flowKind{egressReplies}},
-		"egress from another node": {changes{egressOn(other)}, nil},
+		"no server":                   {},
+		"a host":                      {changes{host(other, netstate.DR, 1)}, []flowKind{localClients}},
+		"a host behind a tunnel":      {changes{host(other, netstate.TUN, 1)}, []flowKind{localClients}},
+		"a drained host":              {changes{host(other, netstate.DR, 0)}, nil},
+		"a host with NAT":             {changes{host(other, netstate.NAT, 1)}, nil},
+		"only the director itself":    {changes{host(own, netstate.DR, 1)}, nil},
+		"a pod on another node":       {changes{podOn(other)}, []flowKind{localClients}},
+		"pods here and elsewhere":     {changes{podOn(own), podOn(other)}, []flowKind{toOwnPods}},
+		"a routed pod with DR":        {changes{directPod(addr("fd00::2"))}, []flowKind{fromOwnPods, localClients}},
+		"an adjacent pod with DR":     {changes{directPod(other)}, []flowKind{localClients}},
+		"a routed host beside a pod":  {changes{directPod(other), host(addr("fd00::2"), netstate.DR, 1)}, []flowKind{localClients}},
+		"pods with DR and Node":       {changes{directPod(other), podOn(other), namePods}, []flowKind{localClients}},
+		"a routed pod without a link": {changes{directPod(addr("fd00::2")), func(d *plan.Desired) { d.Links = nil }}, []flowKind{localClients}},
+		"egress from this node":       {changes{egressOn(own)}, []flowKind{egressReplies}},
+		"egress from another node":    {changes{egressOn(other)}, nil},
 	} {
 		desired := plan.Desired{Servers: map[netstate.DestinationKey]plan.Server{}, Stored: plan.Stored{
 			Key: service.Key, State: netstate.New(), Nodes: map[netip.Addr]netip.Addr{}, Delivered: map[netstate.DestinationKey]plan.Delivered{},

@@ -37,6 +37,7 @@ func (w *fakeWorker) Outcome(netstate.Key) (programmer.Outcome, bool) {
 		key.Port = 0
 	}
 	outcome.State.Destinations[key] = netstate.Destination{Weight: 1, Method: w.method}
+	outcome.State.Services[web] = netstate.Service{}
 	return outcome, true
 }
 
