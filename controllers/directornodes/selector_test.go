@@ -109,7 +109,7 @@ func TestOtherKeysOfTheSelectorAreRequiredAndNeverWritten(t *testing.T) {
 }
 
 // fakeCluster has a DirectorPool and Ready nodes with the given labels.
-func fakeCluster(t *testing.T, nodes map[string]labelSet, chosen string) client.Client {
+func fakeCluster(t *testing.T, nodes map[string]labelSet, chosen string) client.WithWatch {
 	t.Helper()
 	scheme := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{corev1.AddToScheme, v1alpha1.AddToScheme} {

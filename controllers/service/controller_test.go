@@ -60,13 +60,7 @@ func newFixture(t *testing.T, ranges ...v1alpha1.AddressRange) *fixture {
 func (s *fixture) restart() {
 	s.controller = &Controller{Client: s.api, Live: s.api, WithoutClass: true, EnabledDialects: Dialects(), Events: s.events, Now: func() time.Time { return s.now }, Nodes: snapshot.NewNodeStore()}
 	s.controller.initState()
-	var all v1alpha1.AddressClaimList
-	if err := s.api.List(s.t.Context(), &all); err != nil {
-		s.t.Fatal(err)
-	}
-	for i := range all.Items {
-		s.controller.claims.set(&all.Items[i], true)
-	}
+	s.loadClaims()
 }
 
 func (s *fixture) create(objects ...client.Object) {
