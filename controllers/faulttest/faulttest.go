@@ -123,7 +123,9 @@ func (r *Run) Wrap(api client.WithWatch, lists ...client.ObjectList) client.With
 		) error {
 			return r.send("patch "+name, o, func() error { return c.SubResource(name).Patch(ctx, o, p, opts...) })
 		},
-		SubResourceApply: func(ctx context.Context, c client.Client, name string, o runtime.ApplyConfiguration, opts ...client.SubResourceApplyOption) error {
+		SubResourceApply: func(
+			ctx context.Context, c client.Client, name string, o runtime.ApplyConfiguration, opts ...client.SubResourceApplyOption,
+		) error {
 			return r.send("apply "+name, o, func() error { return c.SubResource(name).Apply(ctx, o, opts...) })
 		},
 	})

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
@@ -64,25 +63,31 @@ func parsePrefixes(texts []string) (prefixes []netip.Prefix) {
 }
 
 func impaired(director *v1alpha1.Director) bool {
-	routes := meta.FindStatusCondition(director.Status.Conditions, v1alpha1.ConditionRoutesAdvertised)
 	return meta.IsStatusConditionFalse(director.Status.Conditions, v1alpha1.ConditionFullyProgrammed) ||
 		meta.IsStatusConditionFalse(director.Status.Conditions, v1alpha1.ConditionInterfacesReady) ||
-		routes != nil && (routes.Status == metav1.ConditionFalse || routes.Reason == v1alpha1.ReasonSessionMissing)
+		meta.IsStatusConditionFalse(director.Status.Conditions, v1alpha1.ConditionRoutesAdvertised) ||
+		reasonOf(director, v1alpha1.ConditionRoutesAdvertised) == v1alpha1.ReasonSessionMissing
+}
+
+// reasonOf returns the reason of a condition, or "" if the Director lacks it.
+func reasonOf(director *v1alpha1.Director, conditionType string) string {
+	if condition := meta.FindStatusCondition(director.Status.Conditions, conditionType); condition != nil {
+		return condition.Reason
+	}
+	return ""
 }
 
 // cold reports whether a director's connection sync is still catching up. A director whose sync has
 // failed or is disabled is not cold, since waiting would not help.
 func cold(director *v1alpha1.Director) bool {
-	synced := meta.FindStatusCondition(director.Status.Conditions, v1alpha1.ConditionConnectionsSynced)
-	return synced != nil && (synced.Reason == v1alpha1.ReasonCold || synced.Reason == v1alpha1.ReasonStarting)
+	reason := reasonOf(director, v1alpha1.ConditionConnectionsSynced)
+	return reason == v1alpha1.ReasonCold || reason == v1alpha1.ReasonStarting
 }
 
 func syncReportOf(director *v1alpha1.Director) SyncReport {
-	report := SyncReport{Ports: int(director.Status.SyncPorts), Forwards: forwards(director)}
-	if synced := meta.FindStatusCondition(director.Status.Conditions, v1alpha1.ConditionConnectionsSynced); synced != nil {
-		report.Failed = synced.Reason == v1alpha1.ReasonSyncFailed || synced.Reason == v1alpha1.ReasonSyncDaemonTaken
-	}
-	return report
+	reason := reasonOf(director, v1alpha1.ConditionConnectionsSynced)
+	failed := reason == v1alpha1.ReasonSyncFailed || reason == v1alpha1.ReasonSyncDaemonTaken
+	return SyncReport{Ports: int(director.Status.SyncPorts), Failed: failed, Forwards: forwards(director)}
 }
 
 // forwards is false for a dead director, whose status is stale.

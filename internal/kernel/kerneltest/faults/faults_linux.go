@@ -71,7 +71,8 @@ func (n *Node) record(operation func() error) (state, traces []string) {
 	}))
 	mu.Lock()
 	defer mu.Unlock()
-	if state = n.state(); slices.Equal(before, state) || len(traces) == 0 {
+	state = n.state()
+	if slices.Equal(before, state) || len(traces) == 0 {
 		n.T.Fatal("the operation changes nothing, or makes no request")
 	}
 	return state, traces
@@ -99,7 +100,8 @@ func (n *Node) checkFailure(number int, operation func() error, want []string) {
 	failed := make(chan string, 1)
 	count := 0
 	err := n.intercept(operation, func(trace func() string) bool {
-		if count++; count == number {
+		count++
+		if count == number {
 			failed <- trace()
 		}
 		return count == number

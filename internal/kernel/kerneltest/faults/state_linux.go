@@ -100,8 +100,8 @@ func (n *Node) routes() (lines []string) {
 			return netlink.RouteListFiltered(family, &netlink.Route{}, netlink.RT_FILTER_TABLE)
 		}) {
 			// The kernel adds the routes of IPv6 addresses and links in the background.
-			automatic := family == netlink.FAMILY_V6 && (r.Table == unix.RT_TABLE_LOCAL || r.Dst.IP.IsLinkLocalUnicast())
-			if automatic {
+			localOrOnLink := r.Table == unix.RT_TABLE_LOCAL || r.Dst.IP.IsLinkLocalUnicast()
+			if family == netlink.FAMILY_V6 && localOrOnLink {
 				continue
 			}
 			var device string
