@@ -173,7 +173,7 @@ func askFrom(ctx context.Context, host string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 	body, err := io.ReadAll(response.Body)
 	return strings.TrimSpace(string(body)), err
 }

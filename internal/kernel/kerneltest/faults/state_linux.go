@@ -77,18 +77,24 @@ func (n *Node) links() (lines []string) {
 				lines = append(lines, fmt.Sprintf("link %s: neighbor %s", name, neighbor.IP))
 			}
 		}
-		for _, qdisc := range dump(n, func() ([]netlink.Qdisc, error) { return netlink.QdiscList(link) }) {
-			if qdisc.Type() == "clsact" {
-				lines = append(lines, fmt.Sprintf("link %s: clsact", name))
-			}
-		}
-		for _, hook := range []uint32{netlink.HANDLE_MIN_INGRESS, netlink.HANDLE_MIN_EGRESS} {
-			for _, filter := range dump(n, func() ([]netlink.Filter, error) { return netlink.FilterList(link, hook) }) {
-				lines = append(lines, fmt.Sprintf("link %s: filter %s at %x", name, filter.Type(), hook))
-			}
-		}
+		lines = append(lines, n.filters(link)...)
 		for _, setting := range []string{"rp_filter", "arp_ignore", "arp_announce", "accept_local", "forwarding"} {
 			lines = append(lines, n.file(filepath.Join("/proc/sys/net/ipv4/conf", name), setting))
+		}
+	}
+	return lines
+}
+
+func (n *Node) filters(link netlink.Link) (lines []string) {
+	name := link.Attrs().Name
+	for _, qdisc := range dump(n, func() ([]netlink.Qdisc, error) { return netlink.QdiscList(link) }) {
+		if qdisc.Type() == "clsact" {
+			lines = append(lines, fmt.Sprintf("link %s: clsact", name))
+		}
+	}
+	for _, hook := range []uint32{netlink.HANDLE_MIN_INGRESS, netlink.HANDLE_MIN_EGRESS} {
+		for _, filter := range dump(n, func() ([]netlink.Filter, error) { return netlink.FilterList(link, hook) }) {
+			lines = append(lines, fmt.Sprintf("link %s: filter %s at %x", name, filter.Type(), hook))
 		}
 	}
 	return lines
