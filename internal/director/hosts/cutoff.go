@@ -127,7 +127,12 @@ func (c *CutOff) cutOff(unserved map[netip.Addr]Reach, peers reports, now time.T
 		if !behind || !slices.ContainsFunc(peers, func(r report) bool { return r.serves(vip) }) {
 			continue
 		}
-		since[vip] = cmp.Or(c.behindSince[vip], now)
+		start := now
+		if awaitsOthers {
+			// A peer may have had a last reply from another host just before that one failed too. Its report must expire first.
+			start = now.Add(slowInterval)
+		}
+		since[vip] = cmp.Or(c.behindSince[vip], start)
 		if reach.failed() && now.Sub(since[vip]) >= confirmAfter {
 			vips = append(vips, vip)
 		}

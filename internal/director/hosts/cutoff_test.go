@@ -161,7 +161,7 @@ func TestConfirmationBeginsWithTheFirstFailedHost(t *testing.T) {
 				}
 			}
 			pair[0].hosts = [2]Reach{absent, Unknown}
-			run(pair, confirmAfter)
+			run(pair, slowInterval+confirmAfter)
 			pair[0].hosts[1] = second
 			if got := run(pair, time.Second/2); got.HeldDown != wantCutOff {
 				t.Errorf("with the reach %d, the result is %+v, want cut off: %t", second, got, wantCutOff)
