@@ -26,14 +26,8 @@ type counters struct {
 	nat map[telemetry.Target]bool
 	// loopMAC is the address of netstate.OwnPodsEnd, if the node has it.
 	loopMAC string
-	// unsaved means that the last write of the file failed.
-	unsaved bool
-}
-
-func (c *counters) save() error {
-	err := hits.Write(c.file, c.report)
-	c.unsaved = err != nil
-	return err
+	// devicesUnsaved means that the file may lack the current list of devices.
+	devicesUnsaved bool
 }
 
 func (c *counters) restore() error {
@@ -54,23 +48,25 @@ func (c *counters) setServices(services map[flowcache.Service]bool) error {
 		_, exists := c.nat[e.Target]
 		return !exists
 	})
-	if count == len(c.report.Entries) && !c.unsaved {
+	if count == len(c.report.Entries) {
 		return nil
 	}
-	return c.save()
+	return hits.Write(c.file, c.report)
 }
 
 func (c *counters) remove() error {
-	c.report = hits.Report{}
+	c.report, c.devicesUnsaved = hits.Report{}, false
 	return errors.Join(os.RemoveAll(c.file), os.RemoveAll(filepath.Join(filepath.Dir(c.file), hits.BaselinesName)))
 }
 
 func (c *counters) setDevices(devices []int) error {
-	if slices.Equal(c.report.Devices, devices) && !c.unsaved {
+	if slices.Equal(c.report.Devices, devices) && !c.devicesUnsaved {
 		return nil
 	}
 	c.report.Devices = devices
-	return c.save()
+	err := hits.Write(c.file, c.report)
+	c.devicesUnsaved = err != nil
+	return err
 }
 
 // add records new hits. Its cost does not depend on the number of services. addresses are the node's own.
@@ -98,7 +94,7 @@ func (c *counters) add(ctx context.Context, added map[hits.Path]telemetry.Volume
 			e.NextHops = union(e.NextHops, owners[e.MAC])
 		}
 	}
-	return errors.Join(err, c.save())
+	return errors.Join(err, hits.Write(c.file, c.report))
 }
 
 // union keeps earlier addresses, because the kernel forgets a neighbor that is idle or down.

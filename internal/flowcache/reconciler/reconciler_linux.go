@@ -136,7 +136,7 @@ func (r *Reconciler) collect(ctx context.Context) {
 
 // Remove deletes the qdiscs and the counters, which Run leaves for the next process. It must not run beside Run.
 func (r *Reconciler) Remove(context.Context) error {
-	if err := r.removeExcept(nil); err != nil {
+	if err := r.restoreExcept(nil); err != nil {
 		return err
 	}
 	return r.counters.remove()
@@ -254,6 +254,13 @@ func (r *Reconciler) attach(t topology) (flowcache.Status, error) {
 
 // removeExcept restores all recorded devices except these, and records these.
 func (r *Reconciler) removeExcept(keep []int) error {
+	if err := r.restoreExcept(keep); err != nil {
+		return err
+	}
+	return r.counters.setDevices(keep)
+}
+
+func (r *Reconciler) restoreExcept(keep []int) error {
 	for _, index := range r.counters.report.Devices {
 		if slices.Contains(keep, index) {
 			continue
@@ -262,5 +269,5 @@ func (r *Reconciler) removeExcept(keep []int) error {
 			return err
 		}
 	}
-	return r.counters.setDevices(keep)
+	return nil
 }
