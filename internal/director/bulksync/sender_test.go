@@ -83,6 +83,16 @@ func (s *site) record(change func()) {
 	change()
 }
 
+func (s *site) received() (notes []syncwire.Note) {
+	s.record(func() { notes = slices.Clone(s.notes) })
+	return notes
+}
+
+func (s *site) reported() (warnings []error) {
+	s.record(func() { warnings = slices.Clone(s.warnings) })
+	return warnings
+}
+
 // request repeats a request for a time, as a Receiver does.
 func (s *site) request(groups uint32, duration time.Duration) {
 	for began := time.Now(); time.Since(began) < duration; time.Sleep(500 * time.Millisecond) {
@@ -172,7 +182,7 @@ func TestSenderRepeatsPassesOnlyWhileTheyAreRequested(t *testing.T) {
 			t.Errorf("%d passes of %d have ended, want 3", got, s.active.Readings())
 		}
 		passes := map[uint32]uint32{}
-		for _, note := range s.notes {
+		for _, note := range s.received() {
 			if note.Number != passes[note.Pass] || note.Groups != 0b001 {
 				t.Errorf("the note %+v follows %d of its pass", note, passes[note.Pass])
 			}
@@ -201,8 +211,8 @@ func TestSenderAbandonsAPass(t *testing.T) {
 			sent := len(s.peer.Entries())
 			time.Sleep(time.Minute)
 			afterLoss := s.active.Authoritative() == 0 && sent > before
-			if len(s.peer.Entries()) > sent || afterLoss || before == 0 || s.count(syncwire.Last) > 0 || len(s.warnings) > 0 {
-				t.Errorf("%s: the peer had %d, %d and %d entries; warnings: %v", name, before, sent, len(s.peer.Entries()), s.warnings)
+			if len(s.peer.Entries()) > sent || afterLoss || before == 0 || s.count(syncwire.Last) > 0 || len(s.reported()) > 0 {
+				t.Errorf("%s: the peer had %d, %d and %d entries; warnings: %v", name, before, sent, len(s.peer.Entries()), s.reported())
 			}
 		})
 	}
@@ -217,9 +227,9 @@ func TestSenderReportsATruncatedTable(t *testing.T) {
 		}
 		s.request(0b001, 21*time.Second)
 		time.Sleep(time.Minute)
-		warned := slices.ContainsFunc(s.warnings, func(err error) bool { return errors.Is(err, syncwire.ErrTruncated) })
+		warned := slices.ContainsFunc(s.reported(), func(err error) bool { return errors.Is(err, syncwire.ErrTruncated) })
 		if s.count(syncwire.Truncated) != 1 || s.count(syncwire.Last) != 0 || s.count(syncwire.Part) < 10 || !warned {
-			t.Errorf("the notes are %+v, and the warnings %v", s.notes, s.warnings)
+			t.Errorf("the notes are %+v, and the warnings %v", s.received(), s.reported())
 		}
 	})
 }
@@ -233,8 +243,8 @@ func TestSenderContinuesAfterAnError(t *testing.T) {
 		s.active.FailSending(nil)
 		s.request(0b001, time.Second)
 		time.Sleep(time.Minute)
-		if len(s.warnings) != 1 || !errors.Is(s.warnings[0], down) || len(s.peer.Entries()) != 1 {
-			t.Errorf("the warnings are %v, and the peer has %v", s.warnings, s.peer.Entries())
+		if len(s.reported()) != 1 || !errors.Is(s.reported()[0], down) || len(s.peer.Entries()) != 1 {
+			t.Errorf("the warnings are %v, and the peer has %v", s.reported(), s.peer.Entries())
 		}
 	})
 }
