@@ -9,6 +9,10 @@ import (
 // refreshInterval is the default time between two periodic announcements.
 const refreshInterval = time.Minute
 
+// AnnouncingTime covers the announcements of a new active director. Only they can stop a former holder that has
+// neither gossip nor the API server.
+const AnnouncingTime = 41 * time.Second
+
 // Observation is the state of the announcements from a time on.
 type Observation struct {
 	At time.Duration
@@ -106,9 +110,21 @@ func (m *model) checkAnnouncers(report *Report) {
 	}
 	for _, overlap := range m.when(func(t time.Duration) bool { return len(m.serving(t)) > 1 }) {
 		if length := overlap.to - overlap.from; length > observableBound {
-			mayDiffer := m.during(period{overlap.from - electionBound, overlap.to}, func(r Record) bool { return r.impairsAPI() })
-			report.add(!mayDiffer || length > electionBound, finding(overlap.from, "%v announced for %s", m.serving(overlap.from), length))
+			report.add(length > m.overlapTime(overlap), finding(overlap.from, "%v announced for %s", m.serving(overlap.from), length))
 		}
+	}
+}
+
+// overlapTime returns the bound for several announcers during a period.
+func (m *model) overlapTime(p period) time.Duration {
+	around := period{p.from - electionBound, p.to}
+	switch {
+	case !m.during(around, func(r Record) bool { return r.impairsAPI() }):
+		return observableBound
+	case m.during(around, func(r Record) bool { return r.is(BlockGossip) }):
+		return AnnouncingTime
+	default:
+		return electionBound
 	}
 }
 
