@@ -33,9 +33,12 @@ var replacements = map[string][][2]string{
 	"internal/kernel/ipvs/intact_linux.go":     {{"t.info.get(ctx, t.ns, getInfo, ", "memipvs.Of(t.ns).GetInfo("}},
 	"internal/kernel/sysctl/sysctl.go":         {{"os.ReadFile(", "memipvs.ReadFile("}, {"os.WriteFile(", "memipvs.WriteFile("}, {`"os"`, ""}},
 	// An ifb interface also holds addresses and has no ARP.
-	"internal/kernel/netdev/netdev_linux.go":            {{"netlink.Dummy{", "netlink.Ifb{"}, {`!= "dummy"`, `!= "ifb"`}},
+	"internal/kernel/netdev/dummy_linux.go":             {{"netlink.Dummy{", "netlink.Ifb{"}, {`!= "dummy"`, `!= "ifb"`}},
 	"internal/kernel/kerneltest/netlab/netlab_linux.go": {{"netlink.Dummy{", "netlink.Ifb{"}},
 }
+
+// formerFiles has the place of a file's code in 0.7.0 and earlier, which benchmarks use as baselines.
+var formerFiles = map[string]string{"internal/kernel/netdev/dummy_linux.go": "internal/kernel/netdev/netdev_linux.go"}
 
 // Write writes the overlay of a checkout into dir, and returns the flag for go build. root is this package's checkout.
 // All paths are absolute.
@@ -75,6 +78,10 @@ func editedSources(checkout string) (map[string]string, error) {
 	}
 	for file, pairs := range replacements {
 		content, err := os.ReadFile(filepath.Join(checkout, file))
+		if former, moved := formerFiles[file]; moved && errors.Is(err, os.ErrNotExist) {
+			file = former
+			content, err = os.ReadFile(filepath.Join(checkout, file))
+		}
 		if err != nil {
 			return nil, fmt.Errorf("adapting the checkout to the native rig: %w", err)
 		}
