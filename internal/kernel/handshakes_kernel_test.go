@@ -3,10 +3,8 @@
 package kernel_test
 
 import (
-	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -97,68 +95,33 @@ func TestHandshakesThroughATunnelAndToAPod(t *testing.T) {
 	wantHandshakes(t, node, nil, pod4+":8080 via "+pod4, "["+pod6+"]:8080 via "+pod6)
 }
 
-func TestHandshakesForgetTheClientsOfAPort(t *testing.T) {
-	w := newTwins(t)
-	w.program("marked ")
-	o := w.kernels[0].Guard.Handshakes()
-	ports := []netip.AddrPort{netip.MustParseAddrPort(vip4 + ":80"), netip.MustParseAddrPort("[" + vip6 + "]:80")}
-	forget := func(port netip.AddrPort, want ...netip.AddrPort) {
-		t.Helper()
-		if err := forgetClients(o, port); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := portsWithClients(o); err != nil || !slices.Equal(got, want) {
-			t.Fatalf("without %s, the ports with clients are %v (%v), want %v", port, got, err, want)
-		}
-	}
-	forget(ports[0]) // The sets do not exist yet.
-	observeHandshakes(t, o)
-	for _, port := range ports {
-		count(t, w.client, "tcp", port.String(), 2)
-	}
-	forget(netip.MustParseAddrPort(vip4+":81"), ports...)
-	forget(ports[0], ports[1])
-	if err := o.Stop(); err != nil {
-		t.Fatal(err)
-	}
-	forget(ports[1])
-}
-
-func TestHandshakesForgetClientsWhileOthersExpire(t *testing.T) {
+func TestHandshakesForgetTheClientsOfAnEarlierProcess(t *testing.T) {
 	l := newLab(t)
 	l.program(guarded, web4)
-	o := observeHandshakes(t, l.kernel.Guard.Handshakes())
-	port := netip.MustParseAddrPort(vip4 + ":80")
-	var clients []nftables.SetElement
-	for i := range 1000 {
-		key := append(port.Addr().AsSlice(), 0, 80, 0, 0, 10, 0, byte(i/256), byte(i))
-		clients = append(clients, nftables.SetElement{Key: key, Timeout: time.Duration(i+1) * 4 * time.Millisecond})
+	observeHandshakes(t, l.kernel.Guard.Handshakes())
+	count(t, l.client, "tcp", vip4+":80", 2)
+	admitted := &nftables.Set{Table: &nftables.Table{Name: "lvs-operator", Family: nftables.TableFamilyINet}, Name: "handshake-admitted4"}
+	wantClients := func(want int) {
+		t.Helper()
+		var clients []nftables.SetElement
+		err := l.director.Do(func() (err error) {
+			clients, err = new(nftables.Conn).GetSetElements(admitted)
+			return err
+		})
+		if err != nil || len(clients) != want {
+			t.Fatalf("the kernel remembers %d clients (%v), want %d", len(clients), err, want)
+		}
 	}
-	clients[0].Timeout = time.Hour
-	table := &nftables.Table{Name: "lvs-operator", Family: nftables.TableFamilyINet}
-	err := l.director.Do(func() error {
-		var conn nftables.Conn
-		set := &nftables.Set{Table: table, Name: "handshake-admitted4", HasTimeout: true}
-		return errors.Join(conn.SetAddElements(set, clients), conn.Flush())
-	})
-	if err := errors.Join(err, o.ForgetClients(func(netip.AddrPort, time.Time) bool { return true })); err != nil {
-		t.Fatalf("%.300s", err)
-	}
-	if got, err := portsWithClients(o); err != nil || len(got) > 0 {
-		t.Errorf("the ports with clients are %v (%v), want none", got, err)
-	}
-}
+	wantClients(1)
 
-func forgetClients(o *handshakes.Observer, port netip.AddrPort) error {
-	return o.ForgetClients(func(p netip.AddrPort, connectedAt time.Time) bool {
-		return p == port && time.Since(connectedAt).Abs() < 10*time.Minute
-	})
-}
+	next := l.kernel.Guard.Handshakes()
+	t.Cleanup(next.Close)
+	pathsOf(t, next.Completed)
+	wantClients(0)
 
-func portsWithClients(o *handshakes.Observer) (ports []netip.AddrPort, err error) {
-	err = o.ForgetClients(func(port netip.AddrPort, _ time.Time) bool {
-		ports = append(ports, port)
-		return false
-	})
-	return slices.Compact(ports), err
+	// The same process installs its rules again once a minute, and after an error.
+	count(t, l.client, "tcp", vip4+":80", 2)
+	next.Close()
+	pathsOf(t, next.Completed)
+	wantClients(1)
 }

@@ -147,6 +147,11 @@ func (o *Observer) install() error {
 	if err := o.namespace.Ensure(t); err != nil {
 		return err
 	}
+	if o.installedAt.IsZero() {
+		if err := o.forgetClients(conn); err != nil {
+			return err
+		}
+	}
 	o.installedAt = time.Now()
 	o.conn, err = o.namespace.Dial()
 	return err

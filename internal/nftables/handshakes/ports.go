@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/google/nftables"
+
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
@@ -42,6 +44,18 @@ func recordAnswer(f nft.Family, p nft.TCPPacket) nft.Expr {
 // recordReset counts a SYN scan as answered: the scanner resets a connection only after a SYN-ACK.
 func recordReset(f nft.Family, p nft.TCPPacket) nft.Rule {
 	return f.Rule("RST", p.FlagsAre(nft.TCPRST, nft.TCPRST), nft.Key(p.Saddr, p.SPort).In(clients.of(f)), recordAnswer(f, p))
+}
+
+// forgetClients removes the clients that the kernel has recorded for an earlier process. A port may have had another
+// owner then, which this process cannot know.
+func (o *Observer) forgetClients(conn *nftables.Conn) error {
+	if len(o.portSets) == 0 {
+		return nil
+	}
+	for _, f := range nft.Families {
+		conn.FlushSet(admitted.in(o.table, f))
+	}
+	return conn.Flush()
 }
 
 // Port summarizes the last 30 s of a TCP port, over all its servers.
