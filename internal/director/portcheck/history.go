@@ -20,8 +20,9 @@ const (
 	tolerance = 500 * time.Millisecond
 	// reprobeInterval is the time between probes while the pods refuse them.
 	reprobeInterval = 10 * time.Second
-	// holdDown is how long after a sustained streak another one needs proof to be reported. The status would
-	// otherwise follow the traffic of a port that has both refused and admitted clients.
+	// A port can have both refused and admitted clients, for example because its server bans some of them. Its status
+	// must not follow their traffic. For holdDown after a sustained streak, another one therefore needs proof to be
+	// reported. If the first was reported because of a returning client, such a client is no proof either.
 	holdDown = time.Hour
 )
 
@@ -43,6 +44,8 @@ type history struct {
 	lastAttempt time.Time
 	// endedAt is the end of the last sustained streak that a policy can explain.
 	endedAt time.Time
+	// warnedAt is the end of the last streak that was reported because of a returning client.
+	warnedAt time.Time
 }
 
 // next returns the history after a reading, which is zero for an idle port.
@@ -63,7 +66,9 @@ func (h history) next(port handshakes.Port, now time.Time) history {
 	h.attempts++
 	h.lastAttempt = port.AttemptedAt
 	h.sustained = h.attempts >= minAttempts && h.lastAttempt.Sub(h.start) >= minDuration
-	h.returningClient = h.returningClient || port.ReturningClient
+	if port.ReturningClient && now.Sub(h.warnedAt) >= holdDown {
+		h.returningClient = true
+	}
 	return h
 }
 
@@ -78,6 +83,9 @@ func (h history) expired(now time.Time) bool {
 func (h history) withoutStreak(now time.Time) history {
 	if h.sustained && !h.closed {
 		h.endedAt = now
+	}
+	if h.reason() == v1alpha1.ReasonHandshakesStopped {
+		h.warnedAt = now
 	}
 	h.streak = streak{}
 	return h
