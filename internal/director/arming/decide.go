@@ -46,7 +46,7 @@ type poolState struct {
 func poolStateOf(view *state.View, set peers.Set, name string) poolState {
 	link := view.Link(name)
 	p := poolState{
-		settings: failstatic.Settings{Interface: name, Index: link.Index, Routers: view.Pool.Gateways},
+		settings: failstatic.Settings{Interface: name, Index: link.Index, Bridge: link.Bridge, Routers: view.Pool.Gateways},
 		carrier:  link.Running,
 		enabled:  view.Pool.Guard && link.Err == nil && !slices.ContainsFunc(set.List, func(p peers.Peer) bool { return p.LacksFailStatic }),
 		complete: view.Candidacy.Candidate,

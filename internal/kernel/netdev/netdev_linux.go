@@ -62,6 +62,8 @@ type Link struct {
 	Master string
 	// Parent is the name of the interface that carries a VLAN.
 	Parent string
+	// Bridge is true for a bridge or a VLAN on one.
+	Bridge bool
 	// BondMode is set only for a bond or a VLAN on one, for example to "active-backup".
 	BondMode string
 	// ActivePort is the index of a bond's active port, or 0 if its mode has none.
@@ -94,6 +96,7 @@ func (l *Links) Link(ctx context.Context, name string) (Link, error) {
 	if carrier != link {
 		state.Parent = carrier.Attrs().Name
 	}
+	state.Bridge = carrier.Type() == "bridge"
 	if bond, ok := carrier.(*netlink.Bond); ok {
 		// The library returns -1 for none.
 		state.BondMode, state.ActivePort = bond.Mode.String(), max(bond.ActiveSlave, 0)

@@ -7,8 +7,11 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/vishvananda/netlink"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
@@ -106,6 +109,31 @@ func TestKernelAnswersFromAChangedMACAddress(t *testing.T) {
 			if !l.isAnswered(l.request()) {
 				t.Errorf("a lone director's kernel does not answer from %s", mac)
 			}
+		}
+	})
+}
+
+func TestBridgeDoesNotAnswerFromThePortsMACAddress(t *testing.T) {
+	forEachLoneLab(t, func(t *testing.T, l loneLab) {
+		links, port := l.director.Links(), l.director.Link("eth0")
+		l.must(l.tables.Remove("eth0"))
+		l.director.Down("eth0")
+		l.must(links.LinkSetName(port, "port0"))
+		attrs := netlink.NewLinkAttrs()
+		attrs.Name, attrs.HardwareAddr = "eth0", net.HardwareAddr{2, 0, 0, 0, 9, 1}
+		l.must(links.LinkAdd(&netlink.Bridge{LinkAttrs: attrs}))
+		l.must(links.LinkSetMaster(port, l.director.Link("eth0")))
+		l.director.Up("port0")
+		l.director.Up("eth0")
+		answerAlone(t, l.director, l.vip, l.mac)
+		// The port forwards only after the kernel has noticed its carrier.
+		if !slices.ContainsFunc(slices.Repeat([][]byte{l.request()}, 10), l.isAnswered) {
+			t.Fatal("the bridge does not answer")
+		}
+
+		l.must(l.port.Send(ethernet.Directed(l.mac, l.from, l.gateway, ethernet.MAC(port.Attrs().HardwareAddr))))
+		if !l.isAnswered(l.request()) {
+			t.Error("after a frame for its port, the bridge does not answer from its own address")
 		}
 	})
 }

@@ -24,7 +24,11 @@ func answerAlone(t *testing.T, director *netlab.NS, vip netip.Addr, peer etherne
 	}
 	t.Cleanup(func() { _ = client.Close() })
 	tables, vips := client.FailStatic(), []netip.Addr{vip}
-	s := failstatic.Settings{Interface: "eth0", Index: director.Link("eth0").Attrs().Index, MAC: ethernet.MAC(director.MAC("eth0"))}
+	link, err := client.Links.Link(t.Context(), "eth0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := failstatic.Settings{Interface: link.Name, Index: link.Index, MAC: ethernet.MAC(link.MAC), Bridge: link.Bridge}
 	// The node of a dead director is a client too.
 	s.Directors = []ethernet.MAC{peer}
 	if err := errors.Join(tables.Install(s), tables.Arm("eth0", vips, time.Hour), tables.SetLone("eth0", vips, nil)); err != nil {

@@ -11,7 +11,8 @@ import (
 
 // A rule cannot read the MAC address of its interface, which may change while no process runs, as that of a bond with
 // fail_over_mac does. But it is the destination of every unicast frame for the node. Such a frame follows soon, because
-// the change empties the node's neighbor cache.
+// the change empties the node's neighbor cache. A bridge also receives the frames for the addresses of its ports, so its
+// rules learn nothing.
 
 // changedMAC maps the type of the interface to its MAC address, while that differs from Settings.MAC.
 const changedMAC = "changed-mac"
@@ -29,6 +30,9 @@ func changedMACMap(table *nftables.Table) nft.Set {
 func enterLearnMAC() nft.Rule { return nft.NewRule("for this node", isUnicast(), learnMACChain.Jump()) }
 
 func learnMAC(s Settings) []nft.Rule {
+	if s.Bridge {
+		return nil
+	}
 	hasChanged := etherDestination.IsNot(s.MAC[:])
 	return []nft.Rule{
 		nft.NewRule("forget the last change", nft.SkipInCopies(), nft.IIFType.DeleteFromMap(changedMAC, etherDestination)),

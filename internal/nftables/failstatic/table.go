@@ -27,6 +27,8 @@ type Settings struct {
 	Interface string
 	Index     int
 	MAC       ethernet.MAC
+	// Bridge is true for a bridge, or a VLAN on one.
+	Bridge bool
 	// Routers are the addresses whose neighbor advertisements have the router flag.
 	Routers []netip.Addr
 	// Directors get no replies, because earlier versions do not mark their probes.
