@@ -121,6 +121,7 @@ func (s *linkSet) nextHops(view *state.View, name string) (routers, nodes []neti
 	hops := slices.DeleteFunc(slices.Clone(view.Host.Facts.Gateways), func(addr netip.Addr) bool {
 		return view.Placement.LinkTo(addr) != name || slices.Contains(view.Placement.Gateways, addr)
 	})
+	hops = arppolicy.PossibleNeighbors(hops, defaults, view.Link(name).Addresses)
 	return arppolicy.SplitNextHops(hops, defaults, s.isNode)
 }
 
