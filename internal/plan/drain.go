@@ -18,13 +18,17 @@ import (
 // The start time is remembered as long as the destination is in the kernel, so that a failed
 // removal does not restart the timeout.
 //
-// With a netstate.Ordered scheduler even an idle destination stays until its pods are gone or the
-// timeout expires, so that all directors keep the same hash table.
+// A netstate.Ordered scheduler needs the same hash table on all directors, and adding a destination
+// reinserts all later ones. There, a destination stays until the timeout expires, even if it is idle or its
+// pods are gone. A node whose pod is replaced within that time only changes its weight.
 func (e *evaluation) drain() {
 	e.recordPods()
 	for key := range e.have.Destinations {
-		unused := e.isIdle(key) && !e.ordered(key.Service)
-		if e.isRemoved(key) && !unused && !e.lostItsPods(key) {
+		if !e.isRemoved(key) {
+			continue
+		}
+		endsEarly := !e.ordered(key.Service) && (e.isIdle(key) || e.lostItsPods(key))
+		if !endsEarly {
 			e.keepDraining(key, e.desired.Policy(key.Service).DrainTimeout)
 		}
 	}

@@ -1,6 +1,9 @@
 package plan
 
 import (
+	"fmt"
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -64,6 +67,36 @@ func TestNodeDrainsOnlyWhileItsPodRuns(t *testing.T) {
 		if _, drains := weightsByAddress(state)["240.168.11.31:80"]; drains != tc.drains {
 			t.Errorf("%s: the node drains: %t, want %t", name, drains, tc.drains)
 		}
+	}
+}
+
+func TestRolloutWithMaglevOnlyChangesWeights(t *testing.T) {
+	nodes := []string{"node-1", "node-2", "node-3"}
+	pods := map[string]Pod{}
+	for i, node := range nodes {
+		pods[node] = on(node, makePod("old-"+node, fmt.Sprintf("10.244.%d.5", i+1)))
+	}
+	known := Health{
+		Status: func(health.Probe) health.Status { return health.Up },
+		PodRuns: func(pod PodAddress) bool {
+			return slices.ContainsFunc(nodes, func(node string) bool { return pods[node].Name == pod.Name })
+		},
+	}
+	state, memory := netstate.New(), Memory{}
+	reconcile := func() (destinations int) {
+		s := routedSnapshot(slices.Collect(maps.Values(pods))...)
+		s.VirtualServers[0].Spec.Scheduler = "mh"
+		state, memory, _ = Evaluate(mustPlan(t, s), netstate.Observation{State: state}, known, memory, time.Now())
+		return len(state.Destinations)
+	}
+	want := reconcile()
+	for i, node := range nodes {
+		delete(pods, node)
+		if got := reconcile(); got != want {
+			t.Errorf("without the pod of %s, there are %d destinations, want %d", node, got, want)
+		}
+		pods[node] = on(node, makePod("new-"+node, fmt.Sprintf("10.244.%d.6", i+1)))
+		reconcile()
 	}
 }
 
