@@ -20,6 +20,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
 // A local client's UDP flow to a pod of another node stays while that pod serves. The cache therefore has the addresses of
@@ -100,6 +101,7 @@ func (r *remoteEndpoints) read(
 func isNotUDP(port netstate.ServiceKey) bool { return port.Protocol != netstate.UDP }
 
 // serviceServersOn returns the VirtualServers with a Service on the VIPs of some ports, unless directors reject them.
+// It also omits those without a pool, which remain after an uninstallation and would keep the agent's table on the node.
 func (in *inputs) serviceServersOn(ports []netstate.ServiceKey) iter.Seq2[netip.Addr, *v1alpha1.VirtualServer] {
 	vips := sets.New[netip.Addr]()
 	for _, port := range ports {
@@ -108,7 +110,8 @@ func (in *inputs) serviceServersOn(ports []netstate.ServiceKey) iter.Seq2[netip.
 	return func(yield func(netip.Addr, *v1alpha1.VirtualServer) bool) {
 		for i := 0; i < len(in.servers) && len(vips) > 0; i++ {
 			vs := &in.servers[i]
-			if vs.Spec.ServiceName == "" || meta.IsStatusConditionFalse(vs.Status.Conditions, v1alpha1.ConditionAccepted) {
+			rejected := meta.IsStatusConditionFalse(vs.Status.Conditions, v1alpha1.ConditionAccepted)
+			if vs.Spec.ServiceName == "" || rejected || in.cluster.Pool(vs.Spec.DirectorPoolName) == nil {
 				continue
 			}
 			for _, address := range vs.Spec.Addresses {
@@ -130,6 +133,7 @@ func readRemote(ctx context.Context, cache client.Reader, vs *v1alpha1.VirtualSe
 	if err := list(ctx, cache, &found, client.InNamespace(vs.Namespace), ofService); err != nil {
 		return nil, fmt.Errorf("listing the EndpointSlices of Service %s/%s: %w", vs.Namespace, vs.Spec.ServiceName, err)
 	}
+	drained := parsed.Drained(vs).Addresses
 	for i := range found.Items {
 		summary := found.Items[i].Annotations
 		addresses := summary[readyElsewhere]
@@ -138,7 +142,8 @@ func readRemote(ctx context.Context, cache client.Reader, vs *v1alpha1.VirtualSe
 		}
 		endpoints := netstate.Endpoints{Ports: udpPorts(&found.Items[i])}
 		for text := range strings.FieldsSeq(addresses) {
-			if addr, err := netip.ParseAddr(text); err == nil {
+			addr, err := netip.ParseAddr(text)
+			if _, isDrained := drained[addr]; err == nil && !isDrained {
 				endpoints.Addrs = append(endpoints.Addrs, addr)
 			}
 		}

@@ -105,7 +105,7 @@ func Parse(obj *v1alpha1.VirtualServer) (VirtualServer, error) {
 		vs.reservePortNames()
 	}
 	vs.ServiceDeclaresChecks = slices.Contains(strings.Split(obj.Annotations[v1alpha1.AnnotationDeclaredFields], ","), "healthChecks")
-	vs.Drained = parseDrained(obj.Annotations[v1alpha1.AnnotationDrainedServers])
+	vs.Drained = Drained(obj)
 	return vs, nil
 }
 

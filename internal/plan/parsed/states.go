@@ -24,10 +24,11 @@ type DrainedServers struct {
 	Note string
 }
 
-// parseDrained is lenient, because the annotation is typed by hand during maintenance. It accepts
+// Drained parses the annotation of a VirtualServer. People type it during maintenance, so it accepts
 // non-canonical addresses, and reports invalid entries in Note instead of rejecting the
 // VirtualServer or ignoring the valid ones.
-func parseDrained(text string) DrainedServers {
+func Drained(vs *v1alpha1.VirtualServer) DrainedServers {
+	text := vs.Annotations[v1alpha1.AnnotationDrainedServers]
 	var drained DrainedServers
 	invalid := 0
 	for part := range strings.SplitSeq(text, ",") {
