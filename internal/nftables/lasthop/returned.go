@@ -25,13 +25,18 @@ const (
 	returnedTimeout = 2 * returnedInterval
 	// returnedPause multiplies the duration of a deletion, so that packets cannot keep the agent busy.
 	returnedPause = 10
+	// maxReturned is small, because each read visits all buckets of a set, also on an idle node. If the set is full,
+	// a later packet of the flow is recorded.
+	maxReturned = 256
 )
 
 // returnedSet holds the source and the service of those packets.
 func returnedSet(f nft.Family) *nftables.Set {
 	port := nftables.TypeInetService
 	key := nftables.MustConcatSetType(f.AddressType, port, f.AddressType, nftables.TypeInetProto, port)
-	return filledByRules(familySet(f, "returned", key), returnedTimeout)
+	set := filledByRules(familySet(f, "returned", key), returnedTimeout)
+	set.Size = maxReturned
+	return set
 }
 
 func recordReturned(f nft.Family) nft.Expr {
