@@ -87,8 +87,7 @@ func afterDNAT(noReset bool) []nft.Chain {
 	)
 	untranslated := untranslatedChain.In(podsTable())
 	noPod := noPodChain.In(podsTable())
-	invalidOut := invalidOutChain.In(podsTable(),
-		nft.NewRule("a reset gets no reply", nft.TCPFlagsAre(nft.TCPRST, nft.TCPRST), nft.Accept()))
+	invalidOut := invalidOutChain.In(podsTable())
 	for _, f := range nft.Families {
 		noPod.Add(f.Rule("returned", nft.CTState.IsNot(nft.StateInvalid), recordReturned(f)))
 		// A director would reset the connection, which it does not know.

@@ -128,6 +128,33 @@ func TestFINToFailedPodGetsReset(t *testing.T) {
 	}
 }
 
+// The set of invalid segments is small, and a full one lets a stray segment reset a working connection.
+func TestResetsAreNotRecordedAsInvalidSegments(t *testing.T) {
+	w := newWorker(t)
+	w.set(t, netstate.TCP, workerPod)
+	const finAck, reset = 0x11, 0x04
+	err := w.neighbor.Do(func() error {
+		conn, err := net.Dial("ip4:tcp", workerVIP)
+		if err != nil {
+			return err
+		}
+		for i, flags := range []byte{reset, reset, finAck} {
+			segment := [20]byte{0: 0xc0, 1: byte(i), 3: 80, 12: 5 << 4, 13: flags}
+			_, sendErr := conn.Write(segment[:])
+			err = errors.Join(err, sendErr)
+		}
+		return errors.Join(err, conn.Close())
+	})
+	if err := errors.Join(err, w.neighbor.Ping(workerIP)); err != nil {
+		t.Fatal(err)
+	}
+	table := &nftables.Table{Name: "lvs-operator-pods", Family: nftables.TableFamilyINet}
+	recorded, err := (&nftables.Conn{NetNS: w.node.FD()}).GetSetElements(nft.InvalidSegmentSet(table).Set)
+	if err != nil || len(recorded) != 1 {
+		t.Errorf("the node has recorded %d segments (%v), want only the FIN", len(recorded), err)
+	}
+}
+
 func TestEgressProbeIgnoresOnlyDeadDirectors(t *testing.T) {
 	w := newWorker(t)
 	vip, ports := netip.MustParseAddr(workerVIP), netstate.SourcePorts{First: 4096, Last: 65535}

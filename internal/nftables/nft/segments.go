@@ -22,7 +22,8 @@ func InvalidSegmentSet(table *nftables.Table) Set {
 }
 
 // IsFirstTransmission records a segment's ports and sequence numbers, and matches unless they were known or the set is full.
+// It ignores resets, which get no reply in any case. Stray ones are common, and would fill the set.
 func IsFirstTransmission() Expr {
 	segment := Key(TransportHeader.Uint32(0), TransportHeader.Uint32(4), TransportHeader.Uint32(8))
-	return All(IsTCP(), SkipInCopies(), segment.NotIn(invalidSegments), SameKey().AddTo(invalidSegments, DefaultTimeout))
+	return All(TCPFlagsAre(TCPRST, 0), SkipInCopies(), segment.NotIn(invalidSegments), SameKey().AddTo(invalidSegments, DefaultTimeout))
 }
