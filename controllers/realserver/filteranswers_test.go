@@ -1,18 +1,12 @@
 package realserver
 
 import (
-	"context"
-	"encoding/json"
-	"errors"
 	"net/netip"
 	"strings"
 	"testing"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/runtime"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -39,27 +33,5 @@ func TestIPv6FilterDoesNotHideLostAnswers(t *testing.T) {
 	}
 	if filters := f.node().Status.ReversePathFilters; len(filters) != 1 || strings.Join(filters[0].Addresses, ",") != "2001:db8::1" {
 		t.Errorf("reversePathFilters = %+v, want one for the IPv6 VIP", filters)
-	}
-}
-
-func TestOlderCRDGetsTheRestOfTheStatus(t *testing.T) {
-	f := newFixture(t)
-	older := interceptor.NewClient(f.api, interceptor.Funcs{SubResourceApply: func(
-		ctx context.Context, c client.Client, _ string, object runtime.ApplyConfiguration, options ...client.SubResourceApplyOption,
-	) error {
-		if text, err := json.Marshal(object); err != nil || strings.Contains(string(text), "reversePathFilters") {
-			return errors.New(".status.reversePathFilters: field not declared in schema")
-		}
-		return c.Status().Apply(ctx, object, options...)
-	}})
-	var state nodeState
-	state.outcome.Now = f.now
-	state.outcome.ForwardedVirtualServers = []string{"shop/web"}
-	state.outcome.Filters = map[netip.Addr]telemetry.Filter{netip.MustParseAddr("2001:db8::1"): {Message: "drops"}}
-	if err := (statusWriter{client: older, events: f.controller.Events, node: "node-a"}).write(t.Context(), state); err != nil {
-		t.Fatal(err)
-	}
-	if status := f.node().Status; len(status.VirtualServers) != 1 {
-		t.Errorf("status = %+v, want the VirtualServer", status)
 	}
 }

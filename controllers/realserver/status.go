@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -49,13 +48,7 @@ func (w statusWriter) write(ctx context.Context, state nodeState) error {
 	if !conditions.RealServerNodeDiffers(&node, status) {
 		return nil
 	}
-	err = w.apply(ctx, &node, status)
-	if err != nil && strings.Contains(err.Error(), "reversePathFilters") {
-		// Server-side apply rejects a field that an older CRD lacks, and directors need the rest of the status.
-		status.ReversePathFilters = nil
-		err = w.apply(ctx, &node, status)
-	}
-	if err != nil {
+	if err := w.apply(ctx, &node, status); err != nil {
 		return fmt.Errorf("writing the status of RealServerNode %s: %w", w.node, err)
 	}
 	w.emitEvents(&node, status.Conditions)
