@@ -31,90 +31,90 @@ import (
 )
 
 // member adapts the director to the controllers for membership and the Director's status.
-type member struct{ c *cluster }
+type member struct{ *cluster }
 
 // Join implements directorcontroller.Member.
 func (m member) Join(pool v1alpha1.DirectorPool, nodeLabels map[string]string) {
-	m.c.configureNotifications(pool.Spec.Notify)
+	m.configureNotifications(pool.Spec.Notify)
 	settings := poolOf(pool)
 	settings.BGP = bgpOf(pool.Spec.BGP, nodeLabels)
-	m.c.director.Join(settings)
+	m.director.Join(settings)
 }
 
 // Leave implements directorcontroller.Member.
-func (m member) Leave(ctx context.Context) error { return m.c.director.Leave(ctx) }
+func (m member) Leave(ctx context.Context) error { return m.director.Leave(ctx) }
 
 // PoolName implements directorcontroller.Member.
-func (m member) PoolName() string { return m.c.director.PoolName() }
+func (m member) PoolName() string { return m.director.PoolName() }
 
 // NeedsCleanup implements directorcontroller.Member.
-func (m member) NeedsCleanup() bool { return m.c.director.NeedsCleanup() }
+func (m member) NeedsCleanup() bool { return m.director.NeedsCleanup() }
 
 // MembershipKnown implements directorcontroller.Member and StatusSource.
-func (m member) MembershipKnown() bool { return m.c.director.MembershipKnown() }
+func (m member) MembershipKnown() bool { return m.director.MembershipKnown() }
 
 // forwarder adapts the director to the controllers for plans, VirtualServer status and liveness.
-type forwarder struct{ c *cluster }
+type forwarder struct{ *cluster }
 
 // Program implements virtualserver.Programmer.
 func (p forwarder) Program(desired plan.Desired) {
-	p.c.director.Plans.Program(desired)
-	p.c.changed.Add(desired.Key)
+	p.plans.Program(desired)
+	p.changed.Add(desired.Key)
 }
 
 // Remove implements virtualserver.Programmer.
 func (p forwarder) Remove(key netstate.Key) {
-	p.c.director.Plans.Remove(key)
-	p.c.changed.Add(key)
+	p.plans.Remove(key)
+	p.changed.Add(key)
 }
 
 // Keys implements virtualserver.Programmer.
-func (p forwarder) Keys() []netstate.Key { return p.c.director.Plans.Keys() }
+func (p forwarder) Keys() []netstate.Key { return p.plans.Keys() }
 
 // Synced implements virtualserver.Programmer.
-func (p forwarder) Synced(pool string) { p.c.director.Synced(pool) }
+func (p forwarder) Synced(pool string) { p.director.Synced(pool) }
 
 // PoolName implements directorcontroller.ElectionState.
-func (p forwarder) PoolName() string { return p.c.director.PoolName() }
+func (p forwarder) PoolName() string { return p.director.PoolName() }
 
 // Term implements directorcontroller.ElectionState.
 func (p forwarder) Term(group int32) (epoch int64, since time.Time) {
-	role := p.c.director.Role(int(group))
+	role := p.director.Role(int(group))
 	return role.Term, role.TermSince
 }
 
 // Holders implements directorcontroller.ElectionState.
 func (p forwarder) Holders() []directorcontroller.LeaseHolder {
 	var holdings []directorcontroller.LeaseHolder
-	for _, role := range p.c.director.Roles() {
+	for _, role := range p.director.Roles() {
 		holdings = append(holdings, directorcontroller.LeaseHolder{Node: role.Holder, Epoch: role.Epoch, Since: role.HeldSince})
 	}
 	return holdings
 }
 
 // DeadSince implements directorcontroller.ElectionState.
-func (p forwarder) DeadSince(node string) time.Time { return p.c.director.DeadSince(node) }
+func (p forwarder) DeadSince(node string) time.Time { return p.director.DeadSince(node) }
 
 // Group implements virtualserver.Observed.
-func (p forwarder) Group(vip netip.Addr) int32 { return int32(p.c.director.Group(vip)) }
+func (p forwarder) Group(vip netip.Addr) int32 { return int32(p.director.Group(vip)) }
 
 // Active implements virtualserver.Observed.
-func (p forwarder) Active(group int32) bool { return p.c.director.Role(int(group)).Leader }
+func (p forwarder) Active(group int32) bool { return p.director.Role(int(group)).Leader }
 
 // Plan implements virtualserver.Observed.
 func (p forwarder) Plan(addr netip.Addr) (plan.Desired, bool) {
-	return p.c.director.Plans.Plan(netstate.Key{Addr: addr})
+	return p.plans.Plan(netstate.Key{Addr: addr})
 }
 
 // Report implements virtualserver.Observed.
 func (p forwarder) Report(probe health.Probe) health.Report {
-	return p.c.director.Plans.Health.Report(probe)
+	return p.plans.Report(probe)
 }
 
 // Address implements virtualserver.Observed. For a group that this director does not lead, it names
 // the Lease's holder, which has the same plan.
 func (p forwarder) Address(addr netip.Addr) conditions.Address {
-	outcome, _ := p.c.director.Plans.Outcome(netstate.Key{Addr: addr})
+	outcome, _ := p.plans.Outcome(netstate.Key{Addr: addr})
 	address := conditions.Address{
 		Programmed: outcome.Programmed, Failure: report.Failure(outcome.Err), State: outcome.State,
 		Draining: outcome.Draining, Ejected: outcome.Ejected,
@@ -123,26 +123,26 @@ func (p forwarder) Address(addr netip.Addr) conditions.Address {
 	for service, err := range outcome.ServiceErrors {
 		address.Refused[service] = report.Failure(err)
 	}
-	for service, why := range p.c.director.Dropped(addr) {
+	for service, why := range p.director.Dropped(addr) {
 		if address.Dropped == nil {
 			address.Dropped = map[netstate.ServiceKey]conditions.Failure{}
 		}
 		address.Dropped[service] = conditions.Failure{
-			Reason: v1alpha1.ReasonDroppedBeforeIPVS, Message: fmt.Sprintf("%s on node %s drops client traffic; %s", why.Chain, p.c.options.node, why.Advice),
+			Reason: v1alpha1.ReasonDroppedBeforeIPVS, Message: fmt.Sprintf("%s on node %s drops client traffic; %s", why.Chain, p.options.node, why.Advice),
 		}
 	}
-	p.c.nat.Annotate(addr, &address)
-	address.Handshakes = p.c.director.Plans.Ports.Failing(addr)
-	location := p.c.director.Locate(addr)
-	addLocation(&address, location, p.c.options.node)
-	switch role := p.c.director.Role(int(address.Group)); {
+	p.nat.Annotate(addr, &address)
+	address.Handshakes = p.director.Ports.Failing(addr)
+	location := p.director.Locate(addr)
+	addLocation(&address, location, p.options.node)
+	switch role := p.director.Role(int(address.Group)); {
 	case role.Leader && location.Unreachable.Reason != "":
-		location.Unreachable.Message = "the active director " + p.c.options.node + " " + location.Unreachable.Message
+		location.Unreachable.Message = "the active director " + p.options.node + " " + location.Unreachable.Message
 		address.Failure = cmp.Or(address.Failure, location.Unreachable)
 		address.Unreachable = location.Unreachable
-	case p.c.director.Announces(addr):
-		address.Director = p.c.options.node
-	case !role.Leader && role.Holder != p.c.options.node:
+	case p.director.Announces(addr):
+		address.Director = p.options.node
+	case !role.Leader && role.Holder != p.options.node:
 		address.Director = role.Holder
 	}
 	return address
@@ -150,7 +150,7 @@ func (p forwarder) Address(addr netip.Addr) conditions.Address {
 
 // ServiceOf implements inspect.Director.
 func (p forwarder) ServiceOf(name types.NamespacedName) string {
-	if planner := p.c.planner.Load(); planner != nil {
+	if planner := p.planner.Load(); planner != nil {
 		return planner.Shared.ServiceOf(name)
 	}
 	return ""
@@ -158,12 +158,12 @@ func (p forwarder) ServiceOf(name types.NamespacedName) string {
 
 // Site returns the properties of the node that plans depend on.
 func (p forwarder) Site() virtualserver.Site {
-	local := p.c.director.Local()
+	local := p.director.Local()
 	site := virtualserver.Site{
-		Node: p.c.options.node, Pool: local.Pool, Interface: local.Interface, Source: local.Source, Placement: local.Placement,
-		Reserved: map[netip.Addr]string{}, Reach: p.c.director.Routes.Lookup, NeedsMarks: local.NeedsMarks,
+		Node: p.options.node, Pool: local.Pool, Interface: local.Interface, Source: local.Source, Placement: local.Placement,
+		Reserved: map[netip.Addr]string{}, Reach: p.director.Routes.Lookup, NeedsMarks: local.NeedsMarks,
 		Own: local.Own, Gateways: local.Gateways,
-		ControlPlane: admission.ControlPlane{Namespace: p.c.options.namespace, Address: p.c.options.controlPlane.Addr()},
+		ControlPlane: admission.ControlPlane{Namespace: p.options.namespace, Address: p.options.controlPlane.Addr()},
 	}
 	for _, addr := range local.Own {
 		site.Reserved[addr] = "an address of node " + site.Node
@@ -171,7 +171,7 @@ func (p forwarder) Site() virtualserver.Site {
 	for _, addr := range local.Gateways {
 		site.Reserved[addr] = "a gateway of node " + site.Node
 	}
-	for _, addr := range p.c.apiServer {
+	for _, addr := range p.apiServer {
 		site.Reserved[addr] = "the API server's address"
 	}
 	return site

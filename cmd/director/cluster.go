@@ -34,6 +34,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/hosts/probe"
 	"github.com/lvs-operator/lvs-operator/internal/director/natcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/pipeline"
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/syncwire"
@@ -51,14 +52,16 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
-// cluster connects a director to the API server.
+// cluster connects a director to the API server. It implements director.Cluster and director.Listener.
 type cluster struct {
 	options  options
 	api      ctrlmanager.API
 	director *director.Director
-	nat      *natcheck.Checker
-	leases   timedleases.Client
-	repairs  *ctrlmanager.Repairs
+	// plans is the pipeline of that director.
+	plans   *pipeline.Manager
+	nat     *natcheck.Checker
+	leases  timedleases.Client
+	repairs *ctrlmanager.Repairs
 	// live reads from the API server, bypassing caches.
 	live client.Client
 	// notifications posts to the pool's spec.notify.url.
@@ -105,8 +108,9 @@ func newCluster(ctx context.Context, o options, k *kernel.Client, log *slog.Logg
 	}
 	c.webhook = webhook.New(o.node, notified{c}, c.notifications)
 	c.director = director.New(c.directorConfig(k, log))
+	c.plans = c.director.Plans
 	c.nat = natcheck.New(natcheck.Config{
-		Node: o.node, Plans: c.director.Plans.Worker.Store.TranslatedPlans, Statistics: k.IPVS().Statistics, Reach: c.director.Routes.Lookup,
+		Node: o.node, Plans: c.plans.Store.TranslatedPlans, Statistics: k.IPVS().Statistics, Reach: c.director.Routes.Lookup,
 		Changed: func(key netstate.Key) { c.changed.Add(key) },
 	})
 	return c, nil
@@ -141,20 +145,17 @@ func (c *cluster) directorConfig(k *kernel.Client, log *slog.Logger) director.Co
 				RemoteDelivery: probe.RemoteDelivery,
 				RenewedAt:      c.nodeRenewedAt,
 			},
-			Ping: ping.Probe,
+			Ping:         ping.Probe,
+			Handshakes:   k.Guard.Handshakes(),
+			ServiceTable: k.IPVS(),
 		},
 		APIServerCheck:        controlplane.NewReadiness(c.api.Config),
 		ControlPlane:          o.controlPlane.Addr(),
 		Leases:                &c.leases,
-		IsNode:                c.isNode,
-		Workers:               c.workers,
-		PodRuns:               c.podRuns,
+		Cluster:               c,
+		Listener:              c,
 		StateDir:              o.stateDir,
-		ListDesired:           c.listDesired,
-		Changed:               c.vipChanged,
-		SiteChanged:           c.siteChanged.Notify,
 		MayTakeOver:           c.mayTakeOver,
-		RoleChanged:           c.notifyRoleChange,
 		Gossip:                func(cfg gossip.Config) (peers.Transport, error) { return gossip.New(cfg) },
 		KubeProxyExcludesVIPs: o.kubeProxyExcludesVIPs,
 		Metrics:               metrics.Registry,
@@ -257,13 +258,14 @@ func (c *cluster) setup(mgr manager.Manager) error {
 }
 
 // busy reports whether status writes must yield to programming or to a Lease renewal.
-func (c *cluster) busy() bool { return c.leases.Slow() || c.director.Plans.Busy() }
+func (c *cluster) busy() bool { return c.leases.Slow() || c.plans.Busy() }
 
 func (c *cluster) installation(reader client.Reader) directorcontroller.Installation {
 	return directorcontroller.Installation{Reader: reader, Namespace: c.options.namespace, PodUID: types.UID(c.options.podUID)}
 }
 
-func (c *cluster) listDesired(ctx context.Context) (map[netstate.Key]struct{}, error) {
+// ListDesired implements director.Cluster.
+func (c *cluster) ListDesired(ctx context.Context) (map[netstate.Key]struct{}, error) {
 	planner := c.planner.Load()
 	if planner == nil {
 		return nil, errors.New("nothing has been planned yet")
@@ -271,17 +273,20 @@ func (c *cluster) listDesired(ctx context.Context) (map[netstate.Key]struct{}, e
 	return planner.Confirm(ctx)
 }
 
-func (c *cluster) isNode(addr netip.Addr) bool {
+// IsNode implements director.Cluster.
+func (c *cluster) IsNode(addr netip.Addr) bool {
 	planner := c.planner.Load()
 	return planner != nil && planner.Shared.IsNode(addr)
 }
 
-func (c *cluster) podRuns(pod plan.PodAddress) bool {
+// PodRuns implements director.Cluster.
+func (c *cluster) PodRuns(pod plan.PodAddress) bool {
 	planner := c.planner.Load()
 	return planner == nil || planner.Shared.PodRuns(pod)
 }
 
-func (c *cluster) workers() []netip.Addr {
+// Workers implements director.Cluster.
+func (c *cluster) Workers() []netip.Addr {
 	if planner := c.planner.Load(); planner != nil {
 		return planner.Shared.Workers()
 	}
@@ -295,6 +300,18 @@ func (c *cluster) nodeRenewedAt(ctx context.Context, addr netip.Addr) (time.Time
 	}
 	return leases.RenewedAt(ctx, addr)
 }
+
+// StatusChanged wakes the status writers and the webhook.
+func (c *cluster) StatusChanged(key netstate.Key) {
+	c.changed.Add(key)
+	c.webhook.Changed(key.Addr)
+}
+
+// SiteChanged wakes the planner.
+func (c *cluster) SiteChanged() { c.siteChanged.Notify() }
+
+// Repaired counts a repair, and records an event for it.
+func (c *cluster) Repaired(what string) { c.repairs.Report(what) }
 
 // forward turns the director's changes into controller events until ctx ends.
 func (c *cluster) forward(ctx context.Context, sites, servers, own, terms chan<- keyEvent) {

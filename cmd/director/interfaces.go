@@ -32,8 +32,8 @@ func addLocation(address *conditions.Address, at director.Location, node string)
 
 // Outcome implements directorcontroller.StatusSource.
 func (m member) Outcome() conditions.DirectorOutcome {
-	outcome := m.c.director.Status()
-	for _, gateway := range m.c.director.Gateways() {
+	outcome := m.director.Status()
+	for _, gateway := range m.director.Gateways() {
 		outcome.Gateways = append(outcome.Gateways, m.gatewayFailure(gateway))
 	}
 	return outcome
@@ -42,18 +42,18 @@ func (m member) Outcome() conditions.DirectorOutcome {
 // gatewayFailure returns why a gateway cannot be announced, or the zero Failure.
 func (m member) gatewayFailure(gateway netip.Addr) conditions.Failure {
 	subject := "gateway " + gateway.String()
-	if planner := m.c.planner.Load(); planner != nil {
+	if planner := m.planner.Load(); planner != nil {
 		if problem := planner.Shared.GatewayProblem(gateway); problem != "" {
 			return conditions.Failure{Reason: v1alpha1.ReasonGatewayUnusable, Message: subject + " " + problem}
 		}
 	}
-	if fault := m.c.director.Locate(gateway).Fault; fault.Kind >= state.Silent {
+	if fault := m.director.Locate(gateway).Fault; fault.Kind >= state.Silent {
 		return report.Fault(fault, subject+": ")
 	}
 	key := netstate.Key{Addr: gateway}
-	outcome, _ := m.c.director.Plans.Outcome(key)
+	outcome, _ := m.plans.Outcome(key)
 	failure := report.Failure(outcome.Err)
-	if failure.Reason == "" && !m.c.director.Plans.Worker.Store.MayAnnounce(key) {
+	if failure.Reason == "" && !m.plans.Store.MayAnnounce(key) {
 		return conditions.Failure{Reason: v1alpha1.ReasonStarting, Message: subject + " is not programmed yet"}
 	}
 	return failure

@@ -34,7 +34,7 @@ type notifyingRecorder struct {
 func (n notifyingRecorder) Eventf(regarding, related runtime.Object, eventtype, reason, action, note string, args ...any) {
 	n.EventRecorder.Eventf(regarding, related, eventtype, reason, action, note, args...)
 	if reason == "RoleChanged" {
-		return // notifyRoleChange has already posted it.
+		return // RoleChanged has already posted it.
 	}
 	object, err := meta.Accessor(regarding)
 	if err != nil {
@@ -57,9 +57,9 @@ func (n notifyingRecorder) Eventf(regarding, related runtime.Object, eventtype, 
 	})
 }
 
-// notifyRoleChange posts a role change, like keepalived's notify_master and notify_backup. It works
+// RoleChanged posts a role change, like keepalived's notify_master and notify_backup. It works
 // without the API server.
-func (c *cluster) notifyRoleChange(pool string, groups int, t roles.Transition) {
+func (c *cluster) RoleChanged(pool string, groups int, t roles.Transition) {
 	reason := "Standby"
 	if t.Active {
 		reason = "Active"
@@ -84,23 +84,17 @@ func (c *cluster) configureNotifications(spec *v1alpha1.Notify) {
 	})
 }
 
-// vipChanged wakes the status writers and the webhook.
-func (c *cluster) vipChanged(key netstate.Key) {
-	c.changed.Add(key)
-	c.webhook.Changed(key.Addr)
-}
-
 // notified implements webhook.Director.
-type notified struct{ c *cluster }
+type notified struct{ *cluster }
 
-func (n notified) PoolName() string { return n.c.director.PoolName() }
+func (n notified) PoolName() string { return n.director.PoolName() }
 
 func (n notified) Leads(vip netip.Addr) bool {
-	return n.c.director.Role(n.c.director.Group(vip)).Leader
+	return n.director.Role(n.director.Group(vip)).Leader
 }
 
 func (n notified) VIPs() (all []netip.Addr) {
-	for _, key := range n.c.director.Plans.Worker.Store.Managed() {
+	for _, key := range n.plans.Store.Managed() {
 		all = append(all, key.Addr)
 	}
 	slices.SortFunc(all, netip.Addr.Compare)
@@ -109,8 +103,8 @@ func (n notified) VIPs() (all []netip.Addr) {
 
 func (n notified) ActiveServers(vip netip.Addr) (all []notify.ActiveServer) {
 	key := netstate.Key{Addr: vip}
-	desired, _ := n.c.director.Plans.Plan(key)
-	outcome, _ := n.c.director.Plans.Outcome(key)
+	desired, _ := n.plans.Plan(key)
+	outcome, _ := n.plans.Outcome(key)
 	seen := map[types.NamespacedName]bool{}
 	for service, owner := range desired.Owners {
 		if desired.Policy(service).Floating.Enabled && !seen[owner] {

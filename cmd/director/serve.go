@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"net/netip"
 	"path/filepath"
 	"runtime/debug"
 
@@ -56,10 +55,6 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
-	detector := cluster.director.Plans.NewDetector(client.Guard.Handshakes(), func() []netip.Addr { return cluster.director.Local().Own })
-	detector.Register(metrics.Registry, "lvs_director")
-	cluster.director.Plans.Worker.SetRepaired(cluster.repairs.Report)
-	cluster.director.Plans.Worker.SetServiceDigests(client.IPVS().Digests)
 	repairer := &repair.Repairer{
 		Director: director.Repairs{Director: cluster.director}, Delivery: client.Delivery, Verify: cluster.mayTakeOver,
 		Node: client, SyncStopped: client.Syncer.SyncStopped,
@@ -71,7 +66,6 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 		repairer.Run(ctx, changes)
 		return nil
 	})
-	group.Go(func() error { detector.Run(ctx); return nil })
 	group.Go(func() error { cluster.nat.Run(ctx); return nil })
 	// The director reports its last role change after ctx has ended.
 	notifyCtx, stopNotifying := context.WithCancel(context.WithoutCancel(ctx))

@@ -57,10 +57,8 @@ func TestHealthEndpoints(t *testing.T) {
 
 func TestForwardDeliversEachChangedKeyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{
-			director: director.New(director.Config{Kernel: nodeKernel{}, Log: slog.New(slog.DiscardHandler)}),
-			changed:  wakeup.NewSet[netstate.Key](), siteChanged: wakeup.NewSignal(),
-		}
+		c := &cluster{changed: wakeup.NewSet[netstate.Key](), siteChanged: wakeup.NewSignal()}
+		c.director = director.New(director.Config{Kernel: nodeKernel{}, Cluster: c, Listener: c, Log: slog.New(slog.DiscardHandler)})
 		go c.director.Plans.Run(t.Context()) // Stops the worker when the test ends.
 		const vips = 10000
 		for range 3 {

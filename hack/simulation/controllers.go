@@ -57,7 +57,7 @@ func (p *process) runControllers(ctx context.Context) {
 	p.director.Synced(pool.settings.Name)
 }
 
-func (p *process) listDesired(ctx context.Context) (map[netstate.Key]struct{}, error) {
+func (p *process) ListDesired(ctx context.Context) (map[netstate.Key]struct{}, error) {
 	return map[netstate.Key]struct{}{{Addr: VIP}: {}}, p.api.request(ctx, func() error { return nil })
 }
 

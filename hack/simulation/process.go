@@ -24,6 +24,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/ping"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -75,19 +76,32 @@ func (p *process) config(instance, stateDir string) director.Config {
 			Ping:       p.ping,
 			Hosts:      hosts.Probes{NewPinger: func() hosts.Pinger { return p.sockets.NewPinger() }, TCP: p.probeTCP},
 		},
-		Leases:      pausableLeases{&timedleases.Client{Leases: p.api}, p},
-		IsNode:      pool.isNode,
-		Workers:     func() []netip.Addr { return []netip.Addr{pool.Workers[0].Addr, pool.Workers[1].Addr} },
-		ListDesired: p.listDesired,
-		Changed:     func(netstate.Key) { p.changed.Notify() },
-		SiteChanged: p.siteChanged.Notify,
-		RoleChanged: func(_ string, _ int, to roles.Transition) {
-			if !p.sockets.Exited() {
-				pool.history.addTransition(p.node.Name, to)
-			}
-		},
-		Gossip: p.newGossip,
-		Log:    slog.New(processLog{pool.log.Handler(), p.sockets}).With("on", p.node.Name),
+		Leases:   pausableLeases{&timedleases.Client{Leases: p.api}, p},
+		Cluster:  p,
+		Listener: p,
+		Gossip:   p.newGossip,
+		Log:      slog.New(processLog{pool.log.Handler(), p.sockets}).With("on", p.node.Name),
+	}
+}
+
+func (p *process) IsNode(addr netip.Addr) bool { return p.node.pool.isNode(addr) }
+
+func (p *process) Workers() []netip.Addr {
+	workers := p.node.pool.Workers
+	return []netip.Addr{workers[0].Addr, workers[1].Addr}
+}
+
+func (p *process) PodRuns(plan.PodAddress) bool { return true }
+
+func (p *process) StatusChanged(netstate.Key) { p.changed.Notify() }
+
+func (p *process) SiteChanged() { p.siteChanged.Notify() }
+
+func (p *process) Repaired(string) {}
+
+func (p *process) RoleChanged(_ string, _ int, to roles.Transition) {
+	if !p.sockets.Exited() {
+		p.node.pool.history.addTransition(p.node.Name, to)
 	}
 }
 

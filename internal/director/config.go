@@ -16,6 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/peerprobe"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/pipeline"
+	"github.com/lvs-operator/lvs-operator/internal/director/portcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
@@ -24,13 +25,14 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/health/passive"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
 // NodeKernel is everything that the parts of a director need from the kernel.
@@ -81,9 +83,41 @@ type Network struct {
 	Hosts hosts.Probes
 	// Sync lets the director correct and transfer connections. Its zero value disables that.
 	Sync handoff.SyncAccess
+	// Handshakes enables passive failure detection and the check of ports. Nil disables them.
+	Handshakes Handshakes
+	// ServiceTable enables a frequent audit of the IPVS table. Nil leaves that to the full audit.
+	ServiceTable programmer.ServiceTable
 }
 
-// Config configures a Director. Its callbacks must not block.
+// Handshakes observes the connections that a director forwards, as a *handshakes.Observer does.
+type Handshakes interface {
+	passive.Kernel
+	portcheck.Kernel
+}
+
+// Cluster answers questions about the objects in the API server. Only ListDesired may wait for it.
+type Cluster interface {
+	pipeline.Cluster
+	// IsNode reports whether an address is known to belong to a node.
+	IsNode(netip.Addr) bool
+	// Workers returns addresses of the nodes that are not directors. The election can use them as reference hosts.
+	Workers() []netip.Addr
+}
+
+// Listener learns of the changes in a director. Its methods must not block.
+type Listener interface {
+	// StatusChanged is called when the status of a VIP has changed. The zero Key stands for the director.
+	StatusChanged(netstate.Key)
+	// SiteChanged is called when all plans must be recomputed, because the pool or a property of the
+	// node has changed. See Director.Local and Director.Routes.
+	SiteChanged()
+	// RoleChanged is called when the director becomes active or standby in one of a pool's groups.
+	RoleChanged(pool string, groups int, to roles.Transition)
+	// Repaired describes a change to a VIP by another program, which the director has undone.
+	Repaired(what string)
+}
+
+// Config configures a Director.
 type Config struct {
 	// Node is the node's name. Instance distinguishes this pod from the next one on the node.
 	Node, Instance string
@@ -94,13 +128,9 @@ type Config struct {
 	// BGP is called only for a pool that uses BGP.
 	BGP routes.StartSpeaker
 	// Leases is a dedicated client for the Leases in the operator's Namespace.
-	Leases election.Leases
-	// IsNode reports whether an address is known to belong to a node. It may be nil.
-	IsNode func(netip.Addr) bool
-	// Workers is peerprobe.Config.Workers.
-	Workers func() []netip.Addr
-	// PodRuns is plan.Health.PodRuns. It must not wait for the API server, and may be nil.
-	PodRuns func(plan.PodAddress) bool
+	Leases   election.Leases
+	Cluster  Cluster
+	Listener Listener
 	// APIServerCheck runs the health checks of that type. It may be nil.
 	APIServerCheck health.Checker
 	// ControlPlane is the API server's VIP, or the zero Addr.
@@ -108,18 +138,8 @@ type Config struct {
 	Namespace    string
 	// StateDir holds state that must survive a restart of the process, but not a reboot.
 	StateDir string
-	// ListDesired lists the desired VIPs from the API server, bypassing caches. Nothing is removed while
-	// it fails.
-	ListDesired func(context.Context) (map[netstate.Key]struct{}, error)
-	// Changed is called when the status of a VIP has changed. The zero Key stands for the director.
-	Changed func(netstate.Key)
-	// SiteChanged is called when all plans must be recomputed, because the pool or a property of the
-	// node has changed. See Director.Local and Director.Routes.
-	SiteChanged func()
 	// MayTakeOver is notified when the director suspects the active one, and when it becomes active.
 	MayTakeOver wakeup.Signal
-	// RoleChanged, if set, is called when the director becomes active or standby.
-	RoleChanged func(pool string, groups int, to roles.Transition)
 	// Gossip creates a gossip instance. Nil disables gossip.
 	Gossip func(gossip.Config) (peers.Transport, error)
 	// KubeProxyExcludesVIPs means that kube-proxy in ipvs mode excludes the VIPs, so IPVS services
@@ -133,9 +153,6 @@ type Config struct {
 }
 
 func withDefaults(cfg Config) Config {
-	if cfg.IsNode == nil {
-		cfg.IsNode = func(netip.Addr) bool { return false }
-	}
 	if cfg.Clock == nil {
 		cfg.Clock = announce.Boottime
 	}

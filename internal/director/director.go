@@ -30,16 +30,15 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/pipeline"
+	"github.com/lvs-operator/lvs-operator/internal/director/portcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/director/vipcheck"
 	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/health/passive"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
-	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
-	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
@@ -51,12 +50,12 @@ const checkpointDelay = 2 * time.Second
 // shared holds the parts that outlive a session.
 type shared struct {
 	// Plans accepts the plans of VIPs and reports their outcomes.
-	Plans   *pipeline.Manager
-	cfg     Config
-	peers   peers.Registry
-	checks  vipcheck.Checks
-	store   *checkpoint.Store
-	metrics *metrics
+	Plans       *pipeline.Manager
+	cfg         Config
+	peers       peers.Registry
+	checks      vipcheck.Checks
+	checkpoints *checkpoint.Store
+	metrics     *metrics
 	// passwords are those of BGP peers. They are nil until they are known.
 	passwords atomic.Pointer[map[string][]byte]
 	// Urgent is held during first announcements. Bulk work waits for it.
@@ -71,8 +70,10 @@ func (s *shared) needsMarks(facts kernel.Facts) bool {
 // Director forwards the VIPs of one pool on one node.
 type Director struct {
 	shared
-	// Routes looks up the routes to real servers. A result is valid until Config.SiteChanged is called.
+	// Routes looks up the routes to real servers. A result is valid until Listener.SiteChanged is called.
 	Routes *uplink.RouteCache
+	// Ports finds the TCP ports on which no handshake completes.
+	Ports *portcheck.Checker
 	// poolChanged is notified when pool has changed.
 	poolChanged wakeup.Signal
 	// loaded is closed once the state of the previous process has been read.
@@ -96,9 +97,9 @@ func New(cfg Config) *Director {
 	cfg = withDefaults(cfg)
 	d := &Director{
 		shared: shared{
-			cfg: cfg, store: checkpoint.NewStore(cfg.StateDir, cfg.Log), metrics: newMetrics(cfg.Metrics),
+			cfg: cfg, checkpoints: checkpoint.NewStore(cfg.StateDir, cfg.Log), metrics: newMetrics(cfg.Metrics),
 		},
-		Routes:      uplink.NewRouteCache(cfg.Kernel, cfg.SiteChanged, cfg.Log),
+		Routes:      uplink.NewRouteCache(cfg.Kernel, cfg.Listener.SiteChanged, cfg.Log),
 		poolChanged: wakeup.NewSignal(),
 		loaded:      make(chan struct{}),
 	}
@@ -108,14 +109,12 @@ func New(cfg Config) *Director {
 		checkers[health.APIServer] = cfg.APIServerCheck
 	}
 	d.Plans = pipeline.New(pipeline.Config{
-		Node:   cfg.Node,
-		NodeOf: func(mac ethernet.MAC) string { return d.peers.Snapshot().NodeByMAC(mac) },
-		Kernel: cfg.Kernel, Checkers: checkers, HostProbes: cfg.Network.Hosts, ListDesired: cfg.ListDesired,
-		PeerHealth: d.peerHealth, Changed: d.vipChanged, LinksChanged: d.recheckNode, Persist: d.store.Changed,
-		Metrics: programmer.NewMetrics(cfg.Metrics), Log: cfg.Log,
+		Node: cfg.Node, Director: pipelineOwner{d}, Cluster: cfg.Cluster, Kernel: cfg.Kernel,
+		Handshakes: cfg.Network.Handshakes, Checkers: checkers, HostProbes: cfg.Network.Hosts,
+		ServiceTable: cfg.Network.ServiceTable, Urgent: &d.Urgent, Metrics: programmer.NewMetrics(cfg.Metrics), Log: cfg.Log,
 	})
-	d.Plans.Worker.SetUrgent(&d.Urgent)
-	d.Plans.Worker.SetPodRuns(cfg.PodRuns)
+	d.Plans.Detector.Register(cfg.Metrics, "lvs_director")
+	d.Ports = portcheck.New(portcheck.Config{Store: d.Plans.Store, Probe: passive.Probe, Changed: cfg.Listener.StatusChanged, Log: cfg.Log})
 	cfg.Metrics.MustRegister(routes.Collector(func() (string, *routes.Status) {
 		if s := d.current(); s != nil {
 			return s.name, s.routes.Status()
@@ -156,7 +155,7 @@ func (d *Director) load(ctx context.Context) {
 	d.Plans.Worker.Adopt(keys)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	c := d.store.Load()
+	c := d.checkpoints.Load()
 	d.needsCleanup = d.needsCleanup || len(keys) > 0 || err != nil || c != nil
 	if c == nil {
 		return
@@ -164,9 +163,9 @@ func (d *Director) load(ctx context.Context) {
 	d.Plans.Exempt(c.Keys)
 	if d.peers.Snapshot().Keys == nil {
 		// Without the API server, only gossip shows who announces the VIPs.
-		d.peers.SetKeys(d.store.LoadKeys(c.Pool))
+		d.peers.SetKeys(d.checkpoints.LoadKeys(c.Pool))
 	}
-	d.passwords.CompareAndSwap(nil, new(d.store.LoadPasswords(c.Pool)))
+	d.passwords.CompareAndSwap(nil, new(d.checkpoints.LoadPasswords(c.Pool)))
 	if d.pool == nil {
 		// The election and the interface need not wait for the API server.
 		d.pool = new(c.Settings())
@@ -207,7 +206,7 @@ func (d *Director) snapshot() checkpoint.Checkpoint {
 	if pool == nil {
 		return checkpoint.Checkpoint{NodeName: d.cfg.Node}
 	}
-	c := checkpoint.New(d.cfg.Node, *pool, list, d.Plans.Worker.Store.Plans())
+	c := checkpoint.New(d.cfg.Node, *pool, list, d.Plans.Store.Plans())
 	c.Partial = awaitsPlans
 	if s != nil {
 		c.Groups = s.elections.Checkpoint()
@@ -226,13 +225,13 @@ func (d *Director) runSessions(ctx context.Context) {
 			}
 			continue
 		}
-		d.store.Open(s.name, d.snapshot)
+		d.checkpoints.Open(s.name, d.snapshot)
 		d.saveKeys(s.name)
-		d.store.SavePasswords(s.name, d.bgpPasswords)
+		d.checkpoints.SavePasswords(s.name, d.bgpPasswords)
 		sessionCtx, cancel := context.WithCancel(ctx)
 		go func() {
 			defer close(s.done)
-			defer d.store.Close()
+			defer d.checkpoints.Close()
 			if s.run(sessionCtx) {
 				d.mu.Lock()
 				defer d.mu.Unlock()
@@ -282,24 +281,6 @@ func (d *Director) current() *session {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.session
-}
-
-func (d *Director) vipChanged(key netstate.Key) {
-	if s := d.current(); s != nil {
-		s.vips.Sync(key)
-		s.routes.Recheck(key)
-		s.relay.UpdateVIP(key.Addr)
-		s.connSync.UpdateVIP(key)
-		s.env.Reevaluate()
-	}
-	d.cfg.Changed(key)
-}
-
-func (d *Director) peerHealth(desired plan.Desired) programmer.PeerStatuses {
-	if s := d.current(); s != nil {
-		return s.health.For(desired)
-	}
-	return programmer.PeerStatuses{}
 }
 
 func (d *Director) reevaluate() {

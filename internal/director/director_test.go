@@ -270,7 +270,7 @@ func TestLeaveCleansUpAndCanBeRetried(t *testing.T) {
 		}
 		advance(2 * programmer.AuditInterval)
 		expect(t, p.node.fake)
-		if p.store.Load() != nil {
+		if p.checkpoints.Load() != nil {
 			t.Error("the checkpoint still exists")
 		}
 		if err := p.Ready(); err != nil {

@@ -391,23 +391,7 @@ func startAs(t *testing.T, name string, n *fakeNode, l election.Leases, dir stri
 			Announcer: p.spy.wrap, Connect: n.connect, Firewall: n,
 			Prober: func(_ string, clock func() time.Duration) LinkProber { return fakeProber{n, clock} },
 		},
-		ListDesired: func(context.Context) (map[netstate.Key]struct{}, error) {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			return p.desired, nil
-		},
-		Changed: func(key netstate.Key) {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			if key == (netstate.Key{}) {
-				p.changed++
-			}
-		},
-		SiteChanged: func() {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			p.sites++
-		},
+		Cluster: observer{p}, Listener: observer{p},
 		Log: slog.New(slog.DiscardHandler),
 		Clock: func() time.Duration {
 			p.mu.Lock()

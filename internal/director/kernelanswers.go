@@ -8,7 +8,7 @@ import (
 
 // failStatic returns the state of the rules on all announcement interfaces.
 func (s *session) failStatic() arming.Status {
-	status := arming.Status{Unavailable: s.director.cfg.Network.FailStatic == nil}
+	status := arming.Status{Unavailable: s.cfg.Network.FailStatic == nil}
 	for _, l := range s.links.all() {
 		status = status.Or(l.armer.Status())
 	}
@@ -17,7 +17,7 @@ func (s *session) failStatic() arming.Status {
 
 // kernelAnswers reports whether the kernel answers every request for a VIP, by rules or by a copy.
 func (s *session) kernelAnswers() bool {
-	_, _, _, hasCopies := s.director.Plans.Worker.Store.Counts()
+	_, _, _, hasCopies := s.Plans.Store.Counts()
 	return hasCopies || s.failStatic().Answers
 }
 

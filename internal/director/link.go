@@ -44,29 +44,29 @@ func (d *Director) LinkOf(vip netip.Addr) *vipcheck.Link {
 }
 
 func (s *session) newLink(name string) (link, error) {
-	announcer, err := s.director.cfg.Network.Announcer(announce.Config{
-		Interface: name, Fence: s.elections.Fence(), Refresh: s.env.View().Pool.Refresh, Urgent: &s.director.Urgent,
-		ControlPlane: s.director.cfg.ControlPlane,
-		Report:       func(err error) { s.director.cfg.Log.Error("Failed to announce", "interface", name, "error", err) },
+	announcer, err := s.cfg.Network.Announcer(announce.Config{
+		Interface: name, Fence: s.elections.Fence(), Refresh: s.env.View().Pool.Refresh, Urgent: &s.Urgent,
+		ControlPlane: s.cfg.ControlPlane,
+		Report:       func(err error) { s.cfg.Log.Error("Failed to announce", "interface", name, "error", err) },
 	})
 	if err != nil {
 		return link{}, fmt.Errorf("announcing on %s: %w", name, err)
 	}
 	l := s.links.named(name)
 	if l.name == "" {
-		armer := arming.New(s.env, s.director.cfg.Network.FailStatic, name, s.elections.Fence().Fresh)
+		armer := arming.New(s.env, s.cfg.Network.FailStatic, name, s.elections.Fence().Fresh)
 		l.armer = armer
 		l.monitor = arppolicy.NewMonitor(s.env, arppolicy.Config{
-			Interface: name, VIPs: s.vips.On(name), PeerAnnounced: s.elections.PeerAnnounced, Owner: s.director.Plans.Addresses.Owner,
+			Interface: name, VIPs: s.vips.On(name), PeerAnnounced: s.elections.PeerAnnounced, Owner: s.Plans.Addresses.Owner,
 			OnClaim: func(vip netip.Addr) {
-				s.director.metrics.claims.Inc()
+				s.metrics.claims.Inc()
 				armer.Claimed(vip)
 			},
 		})
 		l.prober = peerprobe.New(s.env, peerprobe.Config{
-			Interface: name, Representative: s.vips.Representative, Plans: s.director.Plans.Worker.Store.Plans,
-			Report: s.elections.SetProbeResult, Ping: s.director.cfg.Network.Ping, Workers: s.director.cfg.Workers,
-			Dial: s.director.cfg.Network.Dial,
+			Interface: name, Representative: s.vips.Representative, Plans: s.Plans.Store.Plans,
+			Report: s.elections.SetProbeResult, Ping: s.cfg.Network.Ping, Workers: s.cfg.Cluster.Workers,
+			Dial: s.cfg.Network.Dial,
 			Routers: func() []netip.Addr {
 				routers, _ := s.links.nextHops(s.env.View(), name)
 				return routers
@@ -75,13 +75,13 @@ func (s *session) newLink(name string) (link, error) {
 	}
 	l.name = name
 	l.announcer = announcer
-	l.network = s.director.cfg.Network.Prober(name, s.env.Clock.Boot)
+	l.network = s.cfg.Network.Prober(name, s.env.Clock.Boot)
 	l.silence = &peerprobe.Silence{
-		Env: s.env, Interface: name, Plans: s.director.Plans.Worker.Store.Plans,
-		Reach: s.director.Plans.Hosts.OnLink, Changed: wakeup.NewSignal(),
+		Env: s.env, Interface: name, Plans: s.Plans.Store.Plans,
+		Reach: s.Plans.Hosts.OnLink, Changed: wakeup.NewSignal(),
 	}
 	l.checks = &vipcheck.Link{
-		Network: l.network, Connect: s.director.cfg.Network.Connect, Firewall: s.firewall.ChainsBySource,
+		Network: l.network, Connect: s.cfg.Network.Connect, Firewall: s.firewall.ChainsBySource,
 		Origin:      func() (vipprobe.Prober, bool) { return selfcheck.Origin(s.env, name) },
 		ReversePath: s.firewall.ReversePath.OfService,
 	}
@@ -92,27 +92,27 @@ func (s *session) newLink(name string) (link, error) {
 func (s *session) startLink(ctx context.Context, l link, primary bool) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	watcher := uplink.Watcher{
-		Env: s.env, Kernel: s.director.cfg.Kernel, Interface: l.name, Apply: func(current netdev.Link) error { return l.apply(s.env, current) },
+		Env: s.env, Kernel: s.cfg.Kernel, Interface: l.name, Apply: func(current netdev.Link) error { return l.apply(s.env, current) },
 		OnReset: s.preparer.Reset, OnRename: s.relink.Notify, SiteChanged: s.siteChanged,
 	}
 	var wg sync.WaitGroup
 	if !primary {
 		watcher.OnRename = s.links.outdated.Notify
 		wg.Go(func() { l.silence.Run(ctx) })
-	} else if s.director.cfg.Gossip != nil {
+	} else if s.cfg.Gossip != nil {
 		// Only gossip raises the suspicion that leads to a probe.
 		wg.Go(func() { l.prober.Run(ctx, s.links) })
 	}
 	wg.Go(func() {
 		s.advertiserStopped(ctx, s.vips.On(l.name).Run(ctx, l.monitor.Advertiser(l.announcer, l.network)))
 	})
-	if s.director.cfg.Network.FailStatic != nil {
+	if s.cfg.Network.FailStatic != nil {
 		wg.Go(func() { s.advertiserStopped(context.WithoutCancel(ctx), s.vips.On(l.name).Run(ctx, l.armer)) })
 	}
 	wg.Go(func() { watcher.Run(ctx) })
 	wg.Go(func() {
-		s.director.Plans.Hosts.Monitor(ctx, l.name, l.network.Poller(), func(host netip.Addr) {
-			s.director.Plans.Health.RecheckNode(host)
+		s.Plans.Hosts.Monitor(ctx, l.name, l.network.Poller(), func(host netip.Addr) {
+			s.Plans.Health.RecheckNode(host)
 			l.silence.Changed.Notify()
 		})
 	})

@@ -28,7 +28,7 @@ type linkSet struct {
 	outdated wakeup.Signal
 	// ping is Network.Ping.
 	ping func(ctx context.Context, index int, targets []netip.Addr) map[netip.Addr]bool
-	// isNode is Config.IsNode.
+	// isNode is Cluster.IsNode.
 	isNode func(netip.Addr) bool
 	// nextHopsMu keeps an older View from overwriting the next hops of a newer one.
 	nextHopsMu sync.Mutex

@@ -53,7 +53,7 @@ func TestMarkedServiceWaitsForPeerMACs(t *testing.T) {
 		if n.fake.State().Services[plantest.Web(vip2)].Scheduler == "" {
 			t.Error("a VIP without marks waits too")
 		}
-		if refused := d.Plans.Worker.Store.PersistentFailures(); len(refused) > 0 {
+		if refused := d.Plans.Store.PersistentFailures(); len(refused) > 0 {
 			t.Errorf("waiting counts as a rejection by the kernel: %v", refused)
 		}
 

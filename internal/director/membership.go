@@ -40,9 +40,9 @@ func (d *Director) Join(pool state.Pool) {
 		d.Plans.Addresses.Reset()
 	}
 	d.poolChanged.Notify()
-	d.store.Changed()
-	d.cfg.Changed(netstate.Key{})
-	d.cfg.SiteChanged()
+	d.checkpoints.Changed()
+	d.cfg.Listener.StatusChanged(netstate.Key{})
+	d.cfg.Listener.SiteChanged()
 }
 
 // Leave stops announcing, releases the Leases and cleans up the node. It first waits for Run to
@@ -94,13 +94,13 @@ func (d *Director) Cleanup(ctx context.Context) error {
 	if err := d.cfg.Kernel.Restore(ctx); err != nil {
 		return fmt.Errorf("cleaning up the node: %w", err)
 	}
-	if err := d.store.Remove(); err != nil {
+	if err := d.checkpoints.Remove(); err != nil {
 		return fmt.Errorf("cleaning up the node: %w", err)
 	}
 	d.mu.Lock()
 	d.needsCleanup = d.pool != nil
 	d.mu.Unlock()
-	d.cfg.Changed(netstate.Key{})
+	d.cfg.Listener.StatusChanged(netstate.Key{})
 	return nil
 }
 
@@ -159,8 +159,8 @@ func (d *Director) SetPeers(own peers.Rank, list []peers.Peer) {
 	}
 	if changed {
 		d.reevaluate()
-		d.store.Changed()
-		d.cfg.Changed(netstate.Key{}) // ConnectionsSynced depends on the peers.
+		d.checkpoints.Changed()
+		d.cfg.Listener.StatusChanged(netstate.Key{}) // ConnectionsSynced depends on the peers.
 	}
 }
 
@@ -177,7 +177,7 @@ func (d *Director) SetGossipKeys(keys [][]byte) {
 }
 
 func (d *Director) saveKeys(pool string) {
-	d.store.SaveKeys(pool, func() [][]byte { return d.peers.Snapshot().Keys })
+	d.checkpoints.SaveKeys(pool, func() [][]byte { return d.peers.Snapshot().Keys })
 }
 
 // SetBGPPasswords sets the passwords of BGP peers by their keys. They are saved for a start without
@@ -185,7 +185,7 @@ func (d *Director) saveKeys(pool string) {
 func (d *Director) SetBGPPasswords(passwords map[string][]byte) {
 	before := d.passwords.Swap(&passwords)
 	if pool := d.PoolName(); pool != "" && (before == nil || !maps.EqualFunc(*before, passwords, bytes.Equal)) {
-		d.store.SavePasswords(pool, d.bgpPasswords)
+		d.checkpoints.SavePasswords(pool, d.bgpPasswords)
 		d.reevaluate()
 	}
 }

@@ -78,14 +78,14 @@ func (m *metrics) countGossip(event gossip.Event) { m.gossip.WithLabelValues(str
 
 // measure updates the gauges that are sampled.
 func (s *session) measure() {
-	m := s.director.metrics
+	m := s.metrics
 	view := s.env.View()
 	relaying := s.relay.Groups()
 	m.vips.Set(float64(s.vips.Len()))
 	m.kernelAnswers.Set(gaugeValue(s.kernelAnswers()))
 	m.standbys.Set(float64(s.peerSet().Standbys()))
-	m.quorumsLost.Set(float64(s.director.Plans.Worker.Store.QuorumsLost()))
-	m.failing.Set(float64(s.director.Plans.Health.Failing()))
+	m.quorumsLost.Set(float64(s.Plans.Store.QuorumsLost()))
+	m.failing.Set(float64(s.Plans.Health.Failing()))
 	m.isolated.Set(gaugeValue(view.Any(func(g *state.Group) bool { return g.Decision.Isolated })))
 	m.connSync.Set(gaugeValue(s.connSync.Status().Running))
 	m.unseen.Set(float64(len(s.links.unseen())))

@@ -1,7 +1,6 @@
 package director
 
 import (
-	"log/slog"
 	"os"
 	"strings"
 	"testing"
@@ -14,7 +13,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
-	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 func TestEveryMetricIsDocumented(t *testing.T) {
@@ -23,7 +21,7 @@ func TestEveryMetricIsDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	registry := prometheus.NewRegistry()
-	d := New(Config{Kernel: newNode(11), Changed: func(netstate.Key) {}, SiteChanged: func() {}, Log: slog.New(slog.DiscardHandler), Metrics: registry})
+	d := newUnobserved(Config{Kernel: newNode(11), Metrics: registry})
 	d.Join(pool())
 	s := d.nextSession()
 	s.onTransition(roles.Transition{Active: true, Reason: "Holding"})
@@ -82,7 +80,7 @@ func TestGroupMetricsAreDeletedOnLeave(t *testing.T) {
 
 func TestIsolatedMetricFollowsAnyGroup(t *testing.T) {
 	registry := prometheus.NewRegistry()
-	d := New(Config{Kernel: newNode(11), Changed: func(netstate.Key) {}, SiteChanged: func() {}, Log: slog.New(slog.DiscardHandler), Metrics: registry})
+	d := newUnobserved(Config{Kernel: newNode(11), Metrics: registry})
 	d.Join(poolWithGroups(2))
 	s := d.nextSession()
 	for want, isolated := range []bool{false, true} {

@@ -1,7 +1,6 @@
 package director
 
 import (
-	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,7 +8,6 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
-	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 // watchRole samples the status every millisecond, and returns how long it showed a pending role and
@@ -116,7 +114,7 @@ func TestProgrammedVIPIsReportedAsAnnounced(t *testing.T) {
 }
 
 func TestRoleIsPendingBeforeFirstDecision(t *testing.T) {
-	d := New(Config{Kernel: newNode(11), Node: "lb-1", Changed: func(netstate.Key) {}, SiteChanged: func() {}, Log: slog.New(slog.DiscardHandler)})
+	d := newUnobserved(Config{Kernel: newNode(11), Node: "lb-1"})
 	if d.Status().RolePending {
 		t.Error("the role is pending without a pool")
 	}

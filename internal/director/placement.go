@@ -49,14 +49,14 @@ func (s *session) runLinks(ctx context.Context) {
 		s.preparer.Record(kernel.Facts{}, err)
 		s.awaitChange(ctx, err)
 	}
-	defer s.director.checks.Use(func(host netip.Addr) *vipcheck.Link { return s.links.named(s.env.View().Placement.LinkTo(host)).checks })()
-	defer s.director.Plans.Hosts.UseLinks(func(host netip.Addr) string { return s.env.View().Placement.LinkTo(host) })()
+	defer s.checks.Use(func(host netip.Addr) *vipcheck.Link { return s.links.named(s.env.View().Placement.LinkTo(host)).checks })()
+	defer s.Plans.Hosts.UseLinks(func(host netip.Addr) string { return s.env.View().Placement.LinkTo(host) })()
 
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { s.preparer.Run(ctx, s.env.View().Pool, s.links.updateNextHops) })
 	wg.Go(func() { s.connSync.Run(ctx) })
-	wg.Go(func() { s.director.Plans.Addresses.Run(ctx, s.links, s.elections.IsPoolAnswer) })
+	wg.Go(func() { s.Plans.Addresses.Run(ctx, s.links, s.elections.IsPoolAnswer) })
 	wg.Go(func() { s.firewall.Run(ctx, s.links) })
 	var err error
 	for s.awaitChange(ctx, err) {
@@ -81,7 +81,7 @@ func (s *session) awaitChange(ctx context.Context, failure error) bool {
 	case <-ctx.Done():
 	case <-retry:
 	case <-s.links.outdated:
-		s.director.Urgent.Wait(ctx)
+		s.Urgent.Wait(ctx)
 	}
 	return ctx.Err() == nil
 }
@@ -90,7 +90,7 @@ func (s *session) awaitChange(ctx context.Context, failure error) bool {
 func (s *session) siteChanged() {
 	s.links.outdated.Notify()
 	s.preparer.Recheck()
-	s.director.cfg.SiteChanged()
+	s.cfg.Listener.SiteChanged()
 }
 
 // place brings the placement up to date. If that takes another primary, it restarts runLinks instead.
@@ -98,7 +98,7 @@ func (s *session) place(ctx context.Context, running runningLinks) error {
 	view, first := s.env.View(), len(running) == 0
 	primary := view.Placement.Primary
 	if first || !slices.Equal(view.Pool.Within, view.Placement.Within) {
-		chosen, err := uplink.Choose(ctx, s.director.cfg.Kernel, view.Pool)
+		chosen, err := uplink.Choose(ctx, s.cfg.Kernel, view.Pool)
 		if !first && chosen != primary {
 			s.relink.Notify()
 			return nil
@@ -108,7 +108,7 @@ func (s *session) place(ctx context.Context, running runningLinks) error {
 		}
 		primary = chosen
 	}
-	networks, err := s.director.cfg.Kernel.Networks(ctx)
+	networks, err := s.cfg.Kernel.Networks(ctx)
 	if err != nil {
 		return fmt.Errorf("listing the node's networks: %w", err)
 	}
@@ -141,16 +141,16 @@ func (s *session) applyPlacement(ctx context.Context, p *netstate.Placement, run
 	}
 	s.preparer.Recheck()
 	s.evaluate.Notify()
-	s.director.cfg.SiteChanged()
-	s.director.cfg.Changed(netstate.Key{})
+	s.cfg.Listener.SiteChanged()
+	s.cfg.Listener.StatusChanged(netstate.Key{})
 	return nil
 }
 
 // updateFaults publishes the faults of the secondary networks and of the address families.
 func (s *session) updateFaults() {
 	view := s.env.View()
-	faults := uplink.Faults(view, s.director.peers.Snapshot().List, s.links.silence, s.director.Plans.Keys)
-	if refused := s.director.cfg.Network.RefusedRoutes; refused != nil {
+	faults := uplink.Faults(view, s.peers.Snapshot().List, s.links.silence, s.Plans.Keys)
+	if refused := s.cfg.Network.RefusedRoutes; refused != nil {
 		faults = append(faults, uplink.FamilyFaults(refused())...)
 	}
 	if slices.Equal(faults, view.Faults) {
@@ -159,13 +159,13 @@ func (s *session) updateFaults() {
 	s.env.Update(func(v *state.View) { v.Faults = faults })
 	for _, fault := range faults {
 		if !slices.Contains(view.Faults, fault) {
-			s.director.cfg.Log.Warn("A network has a problem", "network", fault.Network, "problem", fault.Message)
+			s.cfg.Log.Warn("A network has a problem", "network", fault.Network, "problem", fault.Message)
 		}
 	}
-	s.director.cfg.Changed(netstate.Key{})
-	for _, key := range s.director.Plans.Keys() {
+	s.cfg.Listener.StatusChanged(netstate.Key{})
+	for _, key := range s.Plans.Keys() {
 		if view.FaultOf(key.Addr) != s.env.View().FaultOf(key.Addr) {
-			s.director.cfg.Changed(key)
+			s.cfg.Listener.StatusChanged(key)
 		}
 	}
 }

@@ -6,12 +6,12 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// Repairs implements repair.Director.
-type Repairs struct{ Director *Director }
+// Repairs implements repair.
+type Repairs struct{ *Director }
 
-// RepairNode implements repair.Director.
+// RepairNode implements repair.
 func (r Repairs) RepairNode() {
-	s := r.Director.current()
+	s := r.current()
 	if s == nil {
 		return
 	}
@@ -21,21 +21,21 @@ func (r Repairs) RepairNode() {
 	}
 }
 
-// RepairNeighbors implements repair.Director.
+// RepairNeighbors implements repair.
 func (r Repairs) RepairNeighbors() {
-	s := r.Director.current()
+	s := r.current()
 	if s == nil {
 		return
 	}
-	keys := r.Director.Plans.Worker.Store.Keys()
+	keys := r.Plans.Store.Keys()
 	for _, l := range s.links.all() {
 		l.monitor.Disclaim(keys)
 	}
 }
 
-// RepairSync implements repair.Director.
+// RepairSync implements repair.
 func (r Repairs) RepairSync() bool {
-	s := r.Director.current()
+	s := r.current()
 	if s == nil || !s.connSync.Status().Running {
 		return false
 	}
@@ -43,16 +43,16 @@ func (r Repairs) RepairSync() bool {
 	return true
 }
 
-// RepairVIP implements repair.Director.
+// RepairVIP implements repair.
 func (r Repairs) RepairVIP(addr netip.Addr) {
-	r.Director.Plans.Worker.Recheck(netstate.Key{Addr: addr})
+	r.Plans.Worker.Recheck(netstate.Key{Addr: addr})
 }
 
-// RepairAllVIPs implements repair.Director.
-func (r Repairs) RepairAllVIPs() { r.Director.Plans.Worker.EnqueueAll() }
+// RepairAllVIPs implements repair.
+func (r Repairs) RepairAllVIPs() { r.Plans.Worker.EnqueueAll() }
 
-// InPool implements repair.Director.
-func (r Repairs) InPool() bool { return r.Director.PoolName() != "" }
+// InPool implements repair.
+func (r Repairs) InPool() bool { return r.PoolName() != "" }
 
-// RepairServices implements repair.Director.
-func (r Repairs) RepairServices() { r.Director.Plans.Worker.AuditServices() }
+// RepairServices implements repair.
+func (r Repairs) RepairServices() { r.Plans.Worker.AuditServices() }

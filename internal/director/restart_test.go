@@ -11,7 +11,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
-	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
@@ -22,7 +21,7 @@ func TestCheckpointOfAnotherPoolProvidesNoPeers(t *testing.T) {
 		first.SetPeers(peers.Rank{}, []peers.Peer{lb2()})
 		first.stop()
 		for name, want := range map[string]int{"default": 1, "other": 0} {
-			d := New(Config{Kernel: first.node, StateDir: dir, Changed: func(netstate.Key) {}, SiteChanged: func() {}, Log: slog.New(slog.DiscardHandler)})
+			d := newUnobserved(Config{Kernel: first.node, StateDir: dir})
 			d.Join(state.Pool{Name: name})
 			d.load(t.Context())
 			if got := d.peers.Snapshot().Restored; len(got) != want {

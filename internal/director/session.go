@@ -30,7 +30,8 @@ const evaluateInterval = 500 * time.Millisecond
 
 // session holds the parts that exist while the director is a member of one pool.
 type session struct {
-	director *shared
+	*shared
+
 	// name is the pool's name.
 	name      string
 	env       *state.Env
@@ -54,7 +55,7 @@ type session struct {
 // run runs the parts until ctx ends, and keeps them running while it releases the Leases. It
 // reports whether a peer took over.
 func (s *session) run(ctx context.Context) (handedOver bool) {
-	s.director.Plans.Worker.Block(state.ErrPending)
+	s.Plans.Worker.Block(state.ErrPending)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -68,7 +69,7 @@ func (s *session) run(ctx context.Context) (handedOver bool) {
 	wg.Go(func() { s.gossip.Run(running) })
 	wg.Go(func() { wakeup.Restart(running, s.relink, s.runLinks) })
 	wg.Go(func() { s.routes.Run(running) })
-	wg.Go(func() { s.director.Plans.Hosts.Run(running) })
+	wg.Go(func() { s.Plans.Hosts.Run(running) })
 
 	<-ctx.Done()
 	drained := make(chan bool, 1)
@@ -79,7 +80,7 @@ func (s *session) run(ctx context.Context) (handedOver bool) {
 
 func (s *session) advertiserStopped(ctx context.Context, err error) {
 	if err != nil && ctx.Err() == nil {
-		s.director.cfg.Log.Error("An advertiser stopped", "error", err)
+		s.cfg.Log.Error("An advertiser stopped", "error", err)
 	}
 }
 
@@ -89,7 +90,7 @@ func (s *session) configure(pool state.Pool) {
 	before := s.env.View().Pool
 	s.env.Update(func(v *state.View) { v.Pool = pool })
 	if before.BGP.RestrictsL2() || pool.BGP.RestrictsL2() {
-		s.vips.Sync(s.director.Plans.Worker.Store.Announceable()...)
+		s.vips.Sync(s.Plans.Store.Announceable()...)
 	}
 	if !before.SameLinkSettings(pool) {
 		s.relink.Notify()
@@ -101,7 +102,7 @@ func (s *session) configure(pool state.Pool) {
 }
 
 func (s *session) peerSet() peers.Set {
-	set := s.director.peers.Snapshot()
+	set := s.peers.Snapshot()
 	set.Gossip = s.gossip.View()
 	if view := s.env.View(); view.Pool.BGP.HasRacks() {
 		return set.InRacks(view.Primary().Addresses)
@@ -110,7 +111,7 @@ func (s *session) peerSet() peers.Set {
 }
 
 func (s *session) forwardGossip() {
-	if s.director.cfg.Gossip != nil {
+	if s.cfg.Gossip != nil {
 		s.elections.ForwardGossip()
 	}
 }
@@ -123,9 +124,9 @@ func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 	for {
 		s.updateFaults()
 		result, changed := s.candidacy.evaluate()
-		s.gossip.Publish(s.director.Plans.Hosts.Exchange(s.gossip.View()))
+		s.gossip.Publish(s.Plans.Hosts.Exchange(s.gossip.View()))
 		servers := s.servers.Sync()
-		s.director.metrics.cutOff.Set(float64(len(servers.VIPs)))
+		s.metrics.cutOff.Set(float64(len(servers.VIPs)))
 		own := election.Candidacy{Candidate: result.waiting == Waiting{}, Cold: s.connSync.Status().Cold}
 		s.elections.SetCandidacy(own, roles.Impairments{
 			Firewalled:   len(s.firewall.Dropped()) > 0,
@@ -143,11 +144,11 @@ func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 			known = now
 			s.links.peersChanged()
 		}
-		s.director.metrics.members.Set(float64(set.Gossip.AliveCount()))
+		s.metrics.members.Set(float64(set.Gossip.AliveCount()))
 		changed = s.elections.Outlook.Update(view, set.Gossip, time.Now()) || changed
 		if now := deadNodes(set.Gossip); changed || !slices.Equal(now, dead) {
 			dead = now
-			s.director.cfg.Changed(netstate.Key{})
+			s.cfg.Listener.StatusChanged(netstate.Key{})
 		}
 		evaluated.Notify()
 		select {
@@ -174,18 +175,18 @@ func deadNodes(view gossip.View) []string {
 
 // syncLoop brings the kernel in line with each evaluation. No election waits for it.
 func (s *session) syncLoop(ctx context.Context, evaluated wakeup.Signal) {
-	worker := s.director.Plans.Worker
-	directors := handoff.NewDirectors(s.env, s.director.cfg.Kernel, s.gossip.Publish)
+	worker := s.Plans.Worker
+	directors := handoff.NewDirectors(s.env, s.cfg.Kernel, s.gossip.Publish)
 	var (
 		measuredAt    time.Time
 		lastVIPs      int
 		lastAnswering bool
 	)
 	for evaluated.Await(ctx) {
-		s.director.Urgent.Wait(ctx)
+		s.Urgent.Wait(ctx)
 		worker.SetAnswers(arming.Copies(s.env.View(), s.peerSet(), s.failStatic()))
 		worker.SetDirectorsKnown(directors.Sync(ctx))
-		if s.director.cfg.Gossip != nil {
+		if s.cfg.Gossip != nil {
 			s.health.Sync()
 		}
 		s.relay.Sync(ctx)
@@ -199,7 +200,7 @@ func (s *session) syncLoop(ctx context.Context, evaluated wakeup.Signal) {
 		vips, _, _, _ := worker.Store.Counts()
 		if answering := s.kernelAnswers(); vips != lastVIPs || answering != lastAnswering {
 			lastVIPs, lastAnswering = vips, answering
-			s.director.cfg.Changed(netstate.Key{})
+			s.cfg.Listener.StatusChanged(netstate.Key{})
 		}
 		if time.Since(measuredAt) >= evaluateInterval {
 			measuredAt = time.Now()
@@ -215,20 +216,18 @@ func (s *session) onGossip() {
 
 func (s *session) onSuspicion() {
 	s.links.requestProbe()
-	s.director.cfg.MayTakeOver.Notify()
+	s.cfg.MayTakeOver.Notify()
 }
 
 func (s *session) onTransition(t roles.Transition) {
 	if t.Active {
-		s.director.cfg.MayTakeOver.Notify()
+		s.cfg.MayTakeOver.Notify()
 	}
-	s.director.metrics.active.WithLabelValues(s.name, strconv.Itoa(t.Group)).Set(gaugeValue(t.Active))
-	s.director.metrics.transitions.WithLabelValues(t.Reason).Inc()
-	s.director.cfg.Log.Info("Changed role",
+	s.metrics.active.WithLabelValues(s.name, strconv.Itoa(t.Group)).Set(gaugeValue(t.Active))
+	s.metrics.transitions.WithLabelValues(t.Reason).Inc()
+	s.cfg.Log.Info("Changed role",
 		"pool", s.name, "group", t.Group, "active", t.Active, "reason", t.Reason, "gap", t.Gap, "evidence", t.Evidence)
-	if s.director.cfg.RoleChanged != nil {
-		s.director.cfg.RoleChanged(s.name, len(s.env.View().Groups), t)
-	}
+	s.cfg.Listener.RoleChanged(s.name, len(s.env.View().Groups), t)
 	unreachable := t.Reason == string(election.HolderDead) || t.Reason == string(election.HolderCutOff)
 	if t.Active && unreachable {
 		// The node has just failed a probe, so relaying to it is pointless.
@@ -237,12 +236,12 @@ func (s *session) onTransition(t roles.Transition) {
 }
 
 func (s *session) onDamping(group int, damped bool) {
-	s.director.metrics.damped.WithLabelValues(s.name, strconv.Itoa(group)).Set(gaugeValue(damped))
+	s.metrics.damped.WithLabelValues(s.name, strconv.Itoa(group)).Set(gaugeValue(damped))
 	if damped {
-		s.director.cfg.Log.Warn(
+		s.cfg.Log.Warn(
 			"Delaying takeovers from a live holder: this director lost the Lease repeatedly. Check its CPU and the API server's latency",
 			"pool", s.name, "group", group)
 		return
 	}
-	s.director.cfg.Log.Info("No longer delaying takeovers", "pool", s.name, "group", group)
+	s.cfg.Log.Info("No longer delaying takeovers", "pool", s.name, "group", group)
 }

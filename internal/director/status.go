@@ -26,14 +26,14 @@ var processStart = time.Now()
 
 // Status returns the director's current status, apart from the gateways, which depend on the planner.
 func (d *Director) Status() conditions.DirectorOutcome {
-	vips, services, destinations, hasCopies := d.Plans.Worker.Store.Counts()
+	vips, services, destinations, hasCopies := d.Plans.Store.Counts()
 	status := conditions.DirectorOutcome{
 		Version:      version.Get(),
 		BootID:       d.cfg.BootID,
 		TotalGroups:  1,
 		Counts:       v1alpha1.DirectorCounts{VirtualIPs: int32(vips), Services: int32(services), Destinations: int32(destinations)},
 		Waiting:      Waiting{WaitingForPool, "no DirectorPool selects the node"}.failure(),
-		Lacking:      report.Lacking(d.Plans.Worker.Store.Failures()),
+		Lacking:      report.Lacking(d.Plans.Store.Failures()),
 		Occupied:     d.Plans.Addresses.Occupied(),
 		API:          conditions.APIUnreachable,
 		ControlPlane: d.cfg.ControlPlane.IsValid(),
@@ -180,7 +180,7 @@ func (d *Director) Group(vip netip.Addr) int {
 func (d *Director) Announces(vip netip.Addr) bool {
 	s := d.current()
 	if s != nil && s.env.View().Pool.BGP.RangeOf(vip).NoL2 {
-		return d.Role(d.Group(vip)).Leader && d.Plans.Worker.Store.MayAnnounce(netstate.Key{Addr: vip})
+		return d.Role(d.Group(vip)).Leader && d.Plans.Store.MayAnnounce(netstate.Key{Addr: vip})
 	}
 	return s != nil && s.vips.Advertises(vip)
 }
@@ -286,7 +286,7 @@ func (d *Director) Local() Local {
 func (s *session) ownAddresses(facts kernel.Facts) []netip.Prefix {
 	own := s.env.WithoutVIPs(facts.Addresses)
 	for _, prefix := range facts.Foreign {
-		if prefix.Addr() == s.director.cfg.ControlPlane {
+		if prefix.Addr() == s.cfg.ControlPlane {
 			own = append(own, prefix)
 		}
 	}

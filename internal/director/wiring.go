@@ -22,7 +22,7 @@ import (
 
 func newSession(sh *shared, pool state.Pool, restored *checkpoint.Checkpoint) *session {
 	s := &session{
-		director: sh,
+		shared:   sh,
 		name:     pool.Name,
 		evaluate: wakeup.NewSignal(),
 		relink:   wakeup.NewSignal(),
@@ -35,11 +35,11 @@ func newSession(sh *shared, pool state.Pool, restored *checkpoint.Checkpoint) *s
 		RetryLog:   slog.New(logging.WithoutRepeats(sh.cfg.Log.Handler())),
 		Peers:      s.peerSet,
 		IsVIP:      sh.Plans.IsVIP,
-		Changed:    sh.cfg.Changed,
+		Changed:    sh.cfg.Listener.StatusChanged,
 		Reevaluate: s.evaluate.Notify,
 	}
 	s.env.Init(pool)
-	s.links = &linkSet{env: s.env, outdated: wakeup.NewSignal(), ping: sh.cfg.Network.Ping, isNode: sh.cfg.IsNode}
+	s.links = &linkSet{env: s.env, outdated: wakeup.NewSignal(), ping: sh.cfg.Network.Ping, isNode: sh.cfg.Cluster.IsNode}
 	// Each step uses the parts of the earlier ones. No part calls back before session.run.
 	s.wireForwarding(restored)
 	s.wireLiveness(restored.GroupsOf(pool))
@@ -50,41 +50,40 @@ func newSession(sh *shared, pool state.Pool, restored *checkpoint.Checkpoint) *s
 
 // wireForwarding creates the parts that act on this director's roles.
 func (s *session) wireForwarding(restored *checkpoint.Checkpoint) {
-	sh := s.director
-	worker := sh.Plans.Worker
+	worker := s.Plans.Worker
 	byL2 := func(key netstate.Key) bool {
 		return worker.Store.MayAnnounce(key) && !s.env.View().Pool.BGP.RangeOf(key.Addr).NoL2
 	}
-	s.vips = advertise.NewTable(len(s.env.View().Groups), byL2, sh.cfg.Changed)
+	s.vips = advertise.NewTable(len(s.env.View().Groups), byL2, s.cfg.Listener.StatusChanged)
 	s.vips.Sync(worker.Store.Announceable()...)
-	s.relay = handoff.NewRelay(s.env, sh.cfg.Kernel, worker, worker.Store.Schedulers, func() bool { return sh.Plans.Planned(s.name) })
+	s.relay = handoff.NewRelay(s.env, s.cfg.Kernel, worker, worker.Store.Schedulers, func() bool { return s.Plans.Planned(s.name) })
 	for _, key := range worker.Store.Keys() {
 		s.relay.UpdateVIP(key.Addr)
 	}
 	s.routes = routes.New(s.env, routes.Config{
-		Start:     sh.cfg.BGP,
+		Start:     s.cfg.BGP,
 		Store:     worker.Store,
-		SourceTo:  sh.cfg.Kernel.SourceTo,
-		Passwords: sh.bgpPasswords,
+		SourceTo:  s.cfg.Kernel.SourceTo,
+		Passwords: s.bgpPasswords,
 		Sloppy:    s.relay.Sloppy,
 	})
-	s.connSync = handoff.NewConnSync(s.env, sh.cfg.Kernel, sh.cfg.Network.Sync, worker.Store, syncNode{s}, &sh.Urgent)
+	s.connSync = handoff.NewConnSync(s.env, s.cfg.Kernel, s.cfg.Network.Sync, worker.Store, syncNode{s}, &s.Urgent)
 	s.preparer = uplink.NewPreparer(s.env, uplink.PreparerConfig{
-		Kernel:       sh.cfg.Kernel,
+		Kernel:       s.cfg.Kernel,
 		Worker:       worker,
 		PlannedLinks: worker.Store.Links,
-		Plans:        sh.Plans,
+		Plans:        s.Plans,
 		ServerLinks:  restored.ServerLinks(),
 		Sloppy:       s.relay.Sloppy,
-		NeedsMarks:   sh.needsMarks,
+		NeedsMarks:   s.needsMarks,
 		SiteChanged:  s.siteChanged,
-		Urgent:       &sh.Urgent,
+		Urgent:       &s.Urgent,
 	})
 }
 
 // wireLiveness creates the parts of the liveness loop.
 func (s *session) wireLiveness(restored []checkpoint.Group) {
-	cfg := &s.director.cfg
+	cfg := &s.cfg
 	wake := wakeup.NewSignal()
 	s.gossip = peers.NewGossip(gossip.Config{
 		Node:     cfg.Node,
@@ -94,7 +93,7 @@ func (s *session) wireLiveness(restored []checkpoint.Group) {
 		Now:      s.env.Clock.Now,
 		Wake:     wake,
 		Changed:  s.onGossip,
-		Count:    s.director.metrics.countGossip,
+		Count:    s.metrics.countGossip,
 	}, cfg.Gossip)
 	s.elections = roles.New(s.env, roles.Config{
 		Leases:       cfg.Leases,
@@ -107,7 +106,7 @@ func (s *session) wireLiveness(restored []checkpoint.Group) {
 		SetLeader:    s.vips.SetLeader,
 		RequestProbe: s.onSuspicion,
 		Repeat:       s.links.repeatAnnouncements,
-		Persist:      s.director.store.Changed,
+		Persist:      s.checkpoints.Changed,
 		OnTransition: s.onTransition,
 		OnDamping:    s.onDamping,
 	})
@@ -118,12 +117,12 @@ type syncNode struct{ s *session }
 
 func (n syncNode) Programmed() bool { return n.s.candidacy.result().programmed }
 
-func (n syncNode) SharesIPVS() bool { return n.s.director.needsMarks(n.s.env.View().Host.Facts) }
+func (n syncNode) SharesIPVS() bool { return n.s.needsMarks(n.s.env.View().Host.Facts) }
 
 // wireChecks creates the parts that examine this director and its real servers.
 func (s *session) wireChecks() {
-	cfg := &s.director.cfg
-	worker := s.director.Plans.Worker
+	cfg := &s.cfg
+	worker := s.Plans.Worker
 	s.health = peerhealth.New(s.env, s.gossip, worker, worker.Store.HealthReports)
 	check := selfcheck.Config{
 		Firewall: cfg.Network.Firewall,
@@ -135,15 +134,15 @@ func (s *session) wireChecks() {
 		check.Publish = s.gossip.Publish
 	}
 	s.firewall = selfcheck.New(s.env, check)
-	s.director.Plans.Replanned.Add(worker.Store.Keys()...)
+	s.Plans.Replanned.Add(worker.Store.Keys()...)
 	s.servers = hosts.NewCutOff(s.env, hosts.CutOffConfig{
-		Replanned:    s.director.Plans.Replanned.Take,
+		Replanned:    s.Plans.Replanned.Take,
 		Plan:         worker.Store.Plan,
-		Watch:        s.director.Plans.Hosts.Watch,
+		Watch:        s.Plans.Hosts.Watch,
 		APIReachable: s.elections.APIReachable,
 		Publish:      s.gossip.Publish,
 	})
 	s.elections.Outlook.Evidence = s.links.evidence
 	s.elections.Outlook.RoutersSilent = s.links.routersSilent
-	s.candidacy = &candidacy{env: s.env, plans: s.director.Plans, answeringPeer: s.elections.AnsweringPeer}
+	s.candidacy = &candidacy{env: s.env, plans: s.Plans, answeringPeer: s.elections.AnsweringPeer}
 }

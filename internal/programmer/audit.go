@@ -165,13 +165,9 @@ func (w *Worker) Recheck(key netstate.Key) {
 	}
 }
 
-// SetRepaired sets the function that receives a description of each change by another program that
-// the worker undoes. Call it before Run.
-func (w *Worker) SetRepaired(report func(what string)) { w.reconciler.repaired = report }
-
 // reportDrift reports the first difference between the kernel and the state in which the worker left it.
 func (r *reconciler) reportDrift(previous Outcome, have netstate.State) {
-	if r.repaired == nil || !previous.Programmed {
+	if !previous.Programmed {
 		return
 	}
 	ops := slices.DeleteFunc(netstate.Diff(have, previous.State), func(op netstate.Op) bool {
@@ -179,6 +175,6 @@ func (r *reconciler) reportDrift(previous Outcome, have netstate.State) {
 		return isGuard && netstate.Pauses(have, previous.State, change.Entry)
 	})
 	if len(ops) > 0 {
-		r.repaired(fmt.Sprintf("the VIP %s (%s)", ops[0].Key(), ops[0]))
+		r.listener.Repaired(fmt.Sprintf("the VIP %s (%s)", ops[0].Key(), ops[0]))
 	}
 }

@@ -59,7 +59,7 @@ func (w *Worker) plannedEgress(inherited []netstate.EgressReturn) (returns []net
 	for i := range plans {
 		for _, r := range plans[i].Egress {
 			// A node without its rules would route each reply back to the VIP.
-			if w.reconciler.statusOf(plans[i].DeliveryProbe(r.Delivery)) != health.Down {
+			if w.reconciler.status(plans[i].DeliveryProbe(r.Delivery)) != health.Down {
 				returns = append(returns, r)
 			}
 		}

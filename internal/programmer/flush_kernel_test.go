@@ -12,7 +12,6 @@ import (
 
 	"github.com/moby/ipvs"
 
-	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
@@ -41,8 +40,7 @@ func startWorker(t *testing.T, director *netlab.NS, plans ...plan.Desired) (*Wor
 		t.Fatal(err)
 	}
 	done := make(chan netstate.Key, 10*len(plans))
-	w := New(client, func(health.Probe) health.Status { return health.Up },
-		func(key netstate.Key) { done <- key }, nil, slog.New(slog.NewTextHandler(t.Output(), nil)))
+	w := healthyServers{done}.newWorker(client, slog.NewTextHandler(t.Output(), nil))
 	for _, desired := range plans {
 		w.Program(desired)
 	}

@@ -35,7 +35,7 @@ func TestPeerHealthOverridesLocalChecksForMH(t *testing.T) {
 		wantWeight("no peer", vip1, 1)
 		followed, ownFirst, stale := PeerStatuses{}, PeerStatuses{OwnFirst: true}, PeerStatuses{Stale: true}
 		peerReports := func(status health.Status, peer PeerStatuses) {
-			b.SetPeerHealth(func(d plan.Desired) PeerStatuses {
+			b.setPeer(func(d plan.Desired) PeerStatuses {
 				statuses := map[netstate.DestinationKey]health.Status{plantest.Destination(d.Key, rs1): status}
 				return PeerStatuses{Statuses: statuses, OwnFirst: peer.OwnFirst, Stale: peer.Stale}
 			})
@@ -64,7 +64,7 @@ func TestPeerHealthOverridesLocalChecksForMH(t *testing.T) {
 		peerReports(health.Down, ownFirst)
 		wantWeight("locally unknown, peer down, OwnFirst", vip1, 0)
 		b.setHealth(rs1, health.Up)
-		b.SetPeerHealth(nil)
+		b.setPeer(nil)
 		wantWeight("peer removed", vip1, 1)
 	})
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
-	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 )
 
 const (
@@ -78,18 +77,12 @@ type job struct {
 // reconciler executes jobs against the kernel. It has no access to the queue or the Store.
 type reconciler struct {
 	kernel   Kernel
-	statusOf func(health.Probe) health.Status
-	// feedbackOf returns the feedback in a health check's response. It is unrelated to Answers.
-	feedbackOf  func(health.Probe) health.Feedback
-	unconfirmed func(health.Probe) bool
-	ejected     func(netstate.Key) ejection.Set
-	podRuns     func(plan.PodAddress) bool
-	repaired    func(what string)
-	metrics     *Metrics
-	log         *slog.Logger
+	servers  Servers
+	listener Listener
+	metrics  *Metrics
+	log      *slog.Logger
 
-	// These are read after observing the kernel, so that a slow read does not make them stale.
-	peerHealth     atomic.Pointer[func(plan.Desired) PeerStatuses]
+	// directorsKnown is read after observing the kernel, so that a slow read does not make it stale.
 	directorsKnown atomic.Bool
 }
 
@@ -165,22 +158,23 @@ func (r *reconciler) target(j *job, have netstate.Observation) (netstate.State, 
 		return withoutAnswers(have.State), plan.Memory{}, 0
 	}
 	desired := j.entry.desired
-	known := plan.Health{Status: r.statusOf, Unconfirmed: r.unconfirmed, PodRuns: r.podRuns}
-	if source := r.peerHealth.Load(); source != nil && *source != nil && hasShared(desired) {
-		desired = (*source)(desired).override(desired, &known)
+	known := plan.Health{Status: r.status, Unconfirmed: r.unconfirmed, PodRuns: r.servers.PodRuns, Ejected: r.servers.Ejected(j.key)}
+	if hasShared(desired) {
+		desired = r.servers.PeerStatuses(desired).override(desired, &known)
 	}
-	if r.feedbackOf != nil {
-		desired = desired.WithReportedWeights(r.feedbackOf)
-	}
-	if r.ejected != nil {
-		known.Ejected = r.ejected(j.key)
-	}
+	desired = desired.WithReportedWeights(r.feedback)
 	want, memory, next := plan.Evaluate(desired, have, known, j.entry.memory, time.Now())
 	if j.entry.phase == planned {
 		want = j.answers.addTo(want, have.State)
 	}
 	return want, memory, next
 }
+
+func (r *reconciler) status(p health.Probe) health.Status { return r.servers.Report(p).Status }
+
+func (r *reconciler) unconfirmed(p health.Probe) bool { return r.servers.Report(p).Unconfirmed }
+
+func (r *reconciler) feedback(p health.Probe) health.Feedback { return r.servers.Report(p).Feedback }
 
 func lostQuorums(memory plan.Memory) map[netstate.ServiceKey]struct{} {
 	var services map[netstate.ServiceKey]struct{}

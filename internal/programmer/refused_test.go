@@ -156,8 +156,7 @@ func otherServices(plans []netstate.State, but netstate.ServiceKey, refuses kern
 	if err := faulty.Prepare(context.Background(), kerneltest.ContractNode); err != nil {
 		panic(err)
 	}
-	up := func(health.Probe) health.Status { return health.Up }
-	w := New(faulty, up, func(netstate.Key) {}, nil, slog.New(slog.DiscardHandler))
+	w := healthyServers{}.newWorker(faulty, slog.DiscardHandler)
 	defer w.queue.ShutDown()
 	w.SetDirectorsKnown(true)
 	for i, state := range plans {

@@ -18,8 +18,8 @@ const (
 
 // serviceAudit is the cheap part of an audit, which reads only the IPVS table.
 type serviceAudit struct {
-	read func(context.Context) (map[netstate.Key]uint64, error)
-	// requested is nil without read.
+	table ServiceTable
+	// requested is nil without a table.
 	requested wakeup.Signal
 
 	nextRead time.Time
@@ -28,9 +28,11 @@ type serviceAudit struct {
 	previous, older map[netstate.Key]uint64
 }
 
-// SetServiceDigests enables AuditServices with ipvs.Table.Digests. Call it before Run.
-func (w *Worker) SetServiceDigests(read func(context.Context) (map[netstate.Key]uint64, error)) {
-	w.services = serviceAudit{read: read, requested: wakeup.NewSignal()}
+func newServiceAudit(table ServiceTable) serviceAudit {
+	if table == nil {
+		return serviceAudit{}
+	}
+	return serviceAudit{table: table, requested: wakeup.NewSignal()}
 }
 
 // AuditServices reconciles the VIPs whose IPVS services have changed. It never blocks.
@@ -43,7 +45,7 @@ func (a *serviceAudit) suspects(ctx context.Context) []netstate.Key {
 	if start.Before(a.nextRead) {
 		return nil
 	}
-	current, err := a.read(ctx)
+	current, err := a.table.Digests(ctx)
 	if err != nil {
 		return nil
 	}

@@ -25,54 +25,23 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
 	"k8s.io/client-go/util/workqueue"
 
-	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
-	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
-
-// Kernel is the network namespace that a director programs.
-type Kernel interface {
-	// Keys lists the VIPs that the operator owns.
-	Keys(context.Context) ([]netstate.Key, error)
-	// ObserveAll returns the state or an error for each key.
-	ObserveAll(context.Context, []netstate.Key) ([]netstate.Observation, []error)
-	// ApplyAll performs idempotent operations in order and returns the error of each. It continues
-	// after an error, unless the kernel stops responding.
-	ApplyAll(context.Context, []netstate.Op) []error
-	// Intact reports in constant time whether a service exists. It may also return false if other
-	// services are missing.
-	Intact(context.Context, netstate.ServiceKey) (bool, error)
-	// LacksScheduler loads the module of a scheduler, and reports whether that failed.
-	LacksScheduler(ctx context.Context, name string) bool
-	// SetTranslation sets the NAT destinations and gateways of all keys.
-	SetTranslation(context.Context, netstate.Translation) error
-	// SetEgress sets the nodes that get the replies to connections from VIPs, and Egress reads them.
-	SetEgress(context.Context, []netstate.EgressReturn) error
-	Egress(context.Context) ([]netstate.EgressReturn, error)
-	// CheckForwarding returns an error if the node does not route the replies of a real server.
-	CheckForwarding(context.Context, netip.Addr) error
-	// Digests returns a hash of each key's state, without thresholds, scheduler flags and connections.
-	Digests(context.Context) (map[netstate.Key]uint64, error)
-	// DigestOf returns the hash that Digests would return for a state, or false if it is unpredictable.
-	DigestOf(netstate.Key, netstate.State) (uint64, bool)
-}
 
 // maxBatch limits the keys in one batch. The kernel applies many changes in about the time of one,
 // but new work has to wait for the running batch.
 const maxBatch = 500
 
-// Worker reconciles VIPs with the kernel. Its methods are safe for concurrent use. The embedded
-// Store answers queries about plans and outcomes.
+// Worker reconciles VIPs with the kernel. Its methods are safe for concurrent use.
 type Worker struct {
 	// Store answers all queries about plans and their outcomes.
 	Store      *Store
@@ -80,7 +49,7 @@ type Worker struct {
 	reconciler *reconciler
 	drift      driftTracker
 	services   serviceAudit
-	changed    func(netstate.Key)
+	listener   Listener
 	log        *slog.Logger
 	queue      workqueue.TypedRateLimitingInterface[netstate.Key]
 	batchDone  wakeup.Signal
@@ -99,15 +68,16 @@ type Worker struct {
 	heartbeat time.Time
 }
 
-// New returns a Worker that programs kernel. statusOf looks up a health check. changed is called
-// without locks after each reconcile that changed an outcome, and must not block.
-func New(kernel Kernel, statusOf func(health.Probe) health.Status, changed func(netstate.Key), metrics *Metrics, log *slog.Logger) *Worker {
+// New returns a Worker without plans.
+func New(cfg Config) *Worker {
 	return &Worker{
 		Store:      &Store{entries: map[netstate.Key]*entry{}},
-		kernel:     kernel,
-		reconciler: &reconciler{kernel: kernel, statusOf: statusOf, metrics: metrics, log: log},
-		changed:    changed,
-		log:        log,
+		kernel:     cfg.Kernel,
+		reconciler: &reconciler{kernel: cfg.Kernel, servers: cfg.Servers, listener: cfg.Listener, metrics: cfg.Metrics, log: cfg.Log},
+		services:   newServiceAudit(cfg.ServiceTable),
+		listener:   cfg.Listener,
+		urgent:     cfg.Urgent,
+		log:        cfg.Log,
 		queue: workqueue.NewTypedRateLimitingQueue(
 			workqueue.NewTypedItemExponentialFailureRateLimiter[netstate.Key](100*time.Millisecond, 10*time.Second)),
 		batchDone: wakeup.NewSignal(),
@@ -220,7 +190,7 @@ func (w *Worker) record(j *job, outcome Outcome) {
 		w.drift.invalidate(j.key)
 	}
 	if notify {
-		w.changed(j.key)
+		w.listener.VIPChanged(j.key)
 	}
 }
 
@@ -253,11 +223,11 @@ func (w *Worker) Program(desired plan.Desired) {
 func (w *Worker) Leave(key netstate.Key) {
 	if w.Store.withdraw(key) {
 		w.enqueue(key)
-		w.changed(key)
+		w.listener.VIPChanged(key)
 	}
 }
 
-// Enqueue reconciles a key after a health change, and calls changed even if the outcome is the same.
+// Enqueue reconciles a key after a health change, and notifies the Listener even if the outcome is the same.
 func (w *Worker) Enqueue(key netstate.Key) {
 	if w.Store.requestNotification(key) {
 		w.enqueue(key)
@@ -320,29 +290,6 @@ func (w *Worker) SetDirectorsKnown(known bool) {
 	}
 }
 
-// SetPeerHealth lets another director's health statuses override the local ones, for VIPs with a
-// netstate.Ordered scheduler, so that all directors build the same hash table. source is called
-// without locks in every reconcile and must not block; it may be nil. When its result changes, the
-// caller must call Enqueue or EnqueueAll.
-func (w *Worker) SetPeerHealth(source func(plan.Desired) PeerStatuses) {
-	w.reconciler.peerHealth.Store(&source)
-}
-
-// SetReportedWeights sets the source of the weights in health check responses. Call it before the first plan.
-func (w *Worker) SetReportedWeights(answerOf func(health.Probe) health.Feedback) {
-	w.reconciler.feedbackOf = answerOf
-}
-
-// SetUrgent makes audits wait for a gate. Call it before Run.
-func (w *Worker) SetUrgent(gate *wakeup.Gate) { w.urgent = gate }
-
-// SetPodRuns sets plan.Health.PodRuns. Call it before the first plan.
-func (w *Worker) SetPodRuns(runs func(plan.PodAddress) bool) { w.reconciler.podRuns = runs }
-
-// SetEjected sets the source of ejected servers. Call it before the first plan, and call Enqueue
-// when its result changes.
-func (w *Worker) SetEjected(source func(netstate.Key) ejection.Set) { w.reconciler.ejected = source }
-
 // Forget drops all keys without changing the kernel, and returns them. It waits for the running
 // batch, so the caller can then change the kernel itself.
 func (w *Worker) Forget() []netstate.Key {
@@ -380,9 +327,4 @@ func (w *Worker) Alive() error {
 		return fmt.Errorf("the kernel worker has made no progress for %s", age.Round(time.Second))
 	}
 	return nil
-}
-
-// SetUnconfirmed sets the source of plan.Health.Unconfirmed. Call it before Run.
-func (w *Worker) SetUnconfirmed(unconfirmed func(health.Probe) bool) {
-	w.reconciler.unconfirmed = unconfirmed
 }

@@ -26,12 +26,17 @@ import (
 // harness is a Worker with an in-memory kernel.
 type harness struct {
 	*Worker
+	healthyServers
+
+	t      *testing.T
 	fake   *kerneltest.Fake
 	faulty *kerneltest.Faulty
 
 	mu       sync.Mutex
 	statuses map[netip.Addr]health.Status
 	notified []netstate.Key
+	// peer returns the active director's results. It may be nil.
+	peer func(plan.Desired) PeerStatuses
 }
 
 func newHarness(t *testing.T, fake *kerneltest.Fake) *harness {
@@ -39,18 +44,37 @@ func newHarness(t *testing.T, fake *kerneltest.Fake) *harness {
 	if err := fake.Prepare(t.Context(), kerneltest.ContractNode); err != nil {
 		t.Fatal(err)
 	}
-	b := &harness{fake: fake, faulty: kerneltest.NewFaulty(fake, errBroken), statuses: map[netip.Addr]health.Status{}}
-	b.Worker = New(b.faulty, func(p health.Probe) health.Status {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		return b.statuses[p.Target.Addr]
-	}, func(key netstate.Key) {
-		checkIndex(t, b.Store)
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		b.notified = append(b.notified, key)
-	}, nil, slog.New(slog.DiscardHandler))
+	b := &harness{t: t, fake: fake, faulty: kerneltest.NewFaulty(fake, errBroken), statuses: map[netip.Addr]health.Status{}}
+	b.Worker = New(Config{Kernel: b.faulty, Servers: b, Listener: b, Log: slog.New(slog.DiscardHandler)})
 	return b
+}
+
+func (b *harness) Report(p health.Probe) health.Report {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return health.Report{Status: b.statuses[p.Target.Addr]}
+}
+
+func (b *harness) PeerStatuses(desired plan.Desired) PeerStatuses {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.peer == nil {
+		return PeerStatuses{}
+	}
+	return b.peer(desired)
+}
+
+func (b *harness) VIPChanged(key netstate.Key) {
+	checkIndex(b.t, b.Store)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.notified = append(b.notified, key)
+}
+
+func (b *harness) setPeer(peer func(plan.Desired) PeerStatuses) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.peer = peer
 }
 
 // useKernel replaces the kernel. Call it before run.

@@ -20,6 +20,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
@@ -94,7 +95,9 @@ func (l *lab) director(address string) *director {
 	if d.kernel, err = kernel.New(netns.Options{NetNS: d.ns.Path(), StateDir: t.TempDir(), Timeout: timeout}); err != nil {
 		t.Fatal(err)
 	}
-	d.worker = programmer.New(d.kernel, func(health.Probe) health.Status { return health.Up }, func(netstate.Key) {}, nil, slog.New(slog.DiscardHandler))
+	d.worker = programmer.New(programmer.Config{
+		Kernel: d.kernel, Servers: healthyServers{}, Listener: healthyServers{}, Log: slog.New(slog.DiscardHandler),
+	})
 	d.worker.SetDirectorsKnown(true)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	var running sync.WaitGroup
@@ -186,4 +189,17 @@ func (l *lab) wantEcho() {
 	if got := l.client.Connect("tcp", vip+":7").Echo("hello"); got != "hello" {
 		l.t.Errorf("port 7 answers %q", got)
 	}
+}
+
+// healthyServers is a programmer.Servers whose checks all pass, and a Listener that does nothing.
+type healthyServers struct{}
+
+func (healthyServers) Report(health.Probe) health.Report { return health.Report{Status: health.Up} }
+func (healthyServers) Ejected(netstate.Key) ejection.Set { return nil }
+func (healthyServers) PodRuns(plan.PodAddress) bool      { return true }
+func (healthyServers) VIPChanged(netstate.Key)           {}
+func (healthyServers) Repaired(string)                   {}
+
+func (healthyServers) PeerStatuses(plan.Desired) programmer.PeerStatuses {
+	return programmer.PeerStatuses{}
 }

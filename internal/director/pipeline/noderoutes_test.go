@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
@@ -51,7 +49,7 @@ func TestFirstPlanKeepsRoutesOfPreviousProcess(t *testing.T) {
 
 func TestPruningKeepsRouteOfPlanInProgress(t *testing.T) {
 	kernel := &slowRoutes{routes: map[netip.Addr]netip.Addr{}}
-	m := New(Config{Kernel: kernel, Persist: func() {}, Metrics: programmer.NewMetrics(prometheus.NewRegistry()), Log: slog.New(slog.DiscardHandler)})
+	m := newManager(kernel)
 	defer m.Health.Close()
 	m.SetPool("default")
 	var pruning sync.WaitGroup
@@ -71,7 +69,7 @@ func TestPruningKeepsRouteOfPlanInProgress(t *testing.T) {
 // The node's cleanup deletes the routes. A late plan can still arrive before it.
 func TestRoutesReturnWithThePool(t *testing.T) {
 	kernel := &slowRoutes{during: func() {}, routes: map[netip.Addr]netip.Addr{}}
-	m := New(Config{Kernel: kernel, Persist: func() {}, Metrics: programmer.NewMetrics(prometheus.NewRegistry()), Log: slog.New(slog.DiscardHandler)})
+	m := newManager(kernel)
 	defer m.Health.Close()
 	node := netip.MustParseAddr("192.0.2.31")
 	routes := map[netip.Addr]netip.Addr{netstate.DeliveryAddress(node): node}
@@ -87,4 +85,16 @@ func TestRoutesReturnWithThePool(t *testing.T) {
 		m.apply(desired)
 		clear(kernel.routes)
 	}
+}
+
+// idleDirector implements what a Manager calls while its worker does not run.
+type idleDirector struct {
+	Director
+	Cluster
+}
+
+func (idleDirector) PlansChanged() {}
+
+func newManager(kernel Kernel) *Manager {
+	return New(Config{Kernel: kernel, Director: idleDirector{}, Cluster: idleDirector{}, Log: slog.New(slog.DiscardHandler)})
 }

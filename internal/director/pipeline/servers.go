@@ -1,0 +1,61 @@
+package pipeline
+
+import (
+	"net/netip"
+	"strings"
+
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/health/passive"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
+	"github.com/lvs-operator/lvs-operator/internal/programmer"
+)
+
+// The weight of a real server depends on its health checks, on passive failure detection, on the results of the active
+// director and on its pod. The methods below collect these for the worker, and implement programmer.Servers.
+
+// Report returns the result of a health check.
+func (m *Manager) Report(p health.Probe) health.Report { return m.Health.Report(p) }
+
+// Ejected returns the servers of a VIP that passive failure detection has ejected.
+func (m *Manager) Ejected(key netstate.Key) ejection.Set { return m.Detector.Ejected(key) }
+
+// PeerStatuses returns the active director's health results for a plan.
+func (m *Manager) PeerStatuses(desired plan.Desired) programmer.PeerStatuses {
+	return m.cfg.Director.PeerStatuses(desired)
+}
+
+// PodRuns returns false if no pod has this name and address any longer.
+func (m *Manager) PodRuns(pod plan.PodAddress) bool { return m.cfg.Cluster.PodRuns(pod) }
+
+func (m *Manager) healthStatus(p health.Probe) health.Status { return m.Health.Report(p).Status }
+
+// healthChanged receives the owner of a check whose result has changed. A VIP that is held back is not in the
+// kernel, so only its status changes.
+func (m *Manager) healthChanged(owner string) {
+	vip, held := strings.CutPrefix(owner, heldPrefix)
+	switch addr, err := netip.ParseAddr(vip); {
+	case err != nil:
+	case held:
+		m.cfg.Director.VIPChanged(netstate.Key{Addr: addr})
+	default:
+		m.Worker.Enqueue(netstate.Key{Addr: addr})
+	}
+}
+
+func (m *Manager) newDetector() *passive.Detector {
+	return passive.New(passive.Config{
+		Kernel: m.cfg.Handshakes, Enabled: m.Store.Ejects, Services: m.ejectableAt, Report: m.Report, Probe: passive.Probe,
+		SharedPoll: m.cfg.Director.PollHandshakes, Log: m.cfg.Log,
+		Changed: func(server netstate.DestinationKey, _ error) { m.Worker.Enqueue(server.Service.Key) },
+	})
+}
+
+// ejectableAt returns the services that can eject a server, among those that send packets to an address.
+func (m *Manager) ejectableAt(to netip.AddrPort) (services []ejection.Service) {
+	for _, desired := range m.Store.PlansTo(to.Addr()) {
+		services = append(services, desired.EjectableAt(to, m.healthStatus, m.cfg.Director.OwnAddresses())...)
+	}
+	return services
+}

@@ -1,0 +1,47 @@
+package director
+
+import (
+	"net/netip"
+
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/programmer"
+)
+
+// vipChanged follows each change of a VIP in the kernel. A VIP may attract traffic only while it is programmed, so this is
+// where its announcement and its BGP route begin and end. The Listener then updates the status of its VirtualServers.
+func (d *Director) vipChanged(key netstate.Key) {
+	if s := d.current(); s != nil {
+		s.vips.Sync(key)
+		s.routes.Recheck(key)
+		s.relay.UpdateVIP(key.Addr)
+		s.connSync.UpdateVIP(key)
+		s.env.Reevaluate()
+	}
+	d.cfg.Listener.StatusChanged(key)
+}
+
+// pipelineOwner implements pipeline.Director. The pipeline outlives the sessions, so each call uses the current one.
+type pipelineOwner struct{ *Director }
+
+func (d pipelineOwner) VIPChanged(key netstate.Key) { d.vipChanged(key) }
+
+func (d pipelineOwner) Repaired(what string) { d.cfg.Listener.Repaired(what) }
+
+func (d pipelineOwner) LinksChanged() { d.recheckNode() }
+
+func (d pipelineOwner) PlansChanged() { d.checkpoints.Changed() }
+
+func (d pipelineOwner) NodeOf(mac ethernet.MAC) string { return d.peers.Snapshot().NodeByMAC(mac) }
+
+func (d pipelineOwner) OwnAddresses() []netip.Addr { return d.Local().Own }
+
+func (d pipelineOwner) PollHandshakes() bool { return d.Ports.Poll(d.cfg.Network.Handshakes) }
+
+func (d pipelineOwner) PeerStatuses(desired plan.Desired) programmer.PeerStatuses {
+	if s := d.current(); s != nil {
+		return s.health.For(desired)
+	}
+	return programmer.PeerStatuses{}
+}
