@@ -2,11 +2,13 @@ package realserver
 
 import (
 	"context"
+	"net/netip"
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 // Connections reads the kernel's connection counters.
@@ -16,6 +18,10 @@ type Connections interface {
 	Traffic(context.Context) (forwarded, answered uint64, err error)
 	// Tracked returns the size and the capacity of the conntrack table.
 	Tracked() (entries, capacity int, err error)
+	// TracksReplies reports whether conntrack sees the replies of a pod on the directors' network.
+	TracksReplies(pod netip.Addr) bool
+	// Diverted returns the ports for which local clients still have flows from a diversion.
+	Diverted() []netstate.ServiceKey
 }
 
 const (

@@ -3,12 +3,14 @@ package realserver
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"testing"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 // fakeConnections returns fixed counters.
@@ -23,6 +25,10 @@ func (c *fakeConnections) Traffic(context.Context) (forwarded, answered uint64, 
 }
 
 func (c *fakeConnections) Tracked() (entries, capacity int, err error) { return c.entries, 1000, c.err }
+
+func (*fakeConnections) TracksReplies(netip.Addr) bool { return false }
+
+func (*fakeConnections) Diverted() []netstate.ServiceKey { return nil }
 
 func TestConnectionsTrackedCondition(t *testing.T) {
 	f, _ := routedFixture(t, pod("web", "web"))

@@ -28,6 +28,8 @@ import (
 type EgressNode interface {
 	// SetPlan takes effect with the next LastHop.Set.
 	SetPlan(egress.Node)
+	// ConnectionsOf returns what conntrack knows about the connections that a pod has opened.
+	ConnectionsOf(pod netip.Addr) netstate.PodConnections
 	// Obstacle returns why the node's network plugin rules out egress, or "".
 	Obstacle() string
 	// Problem returns why the translation for a VirtualServer is not known to work. The reason is empty if it works.
@@ -37,8 +39,6 @@ type EgressNode interface {
 // Egress is the part of a Forwarder that plans connections from VIPs. Without a Node, it does nothing.
 type Egress struct {
 	Node EgressNode
-	// Connections is egress.View.Connections.
-	Connections func(pod netip.Addr) netstate.PodConnections
 
 	// grants select pods of this node. They include those whose removal is delayed.
 	grants []egress.Grant
@@ -117,7 +117,7 @@ func (f *Forwarder) planEgress(
 	if e.Node == nil {
 		return egress.Node{}
 	}
-	view := egress.View{Name: in.node, Pods: in.planPods, Endpoints: next.Endpoints, Held: e.held(in), Connections: e.Connections}
+	view := egress.View{Name: in.node, Pods: in.planPods, Endpoints: next.Endpoints, Held: e.held(in), Connections: e.Node.ConnectionsOf}
 	view.Addresses = in.ownAddresses()
 	view.ReturnsReserved = in.returnsReserved
 	view.Mark = func(own netip.Addr) uint32 { return f.markFor(hop, own) }

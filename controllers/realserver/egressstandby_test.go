@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/egress"
 )
 
@@ -18,6 +19,8 @@ type recordingEgress struct{ last egress.Node }
 func (e *recordingEgress) SetPlan(plan egress.Node)                            { e.last = plan }
 func (*recordingEgress) Obstacle() string                                      { return "" }
 func (*recordingEgress) Problem(types.NamespacedName) (reason, message string) { return "", "" }
+
+func (*recordingEgress) ConnectionsOf(netip.Addr) (none netstate.PodConnections) { return none }
 
 // Replies reach a standby only if routers have a route to the VIP, and do not prefer that of the active director.
 func TestStandbyWithoutModulesKeepsEgressIfItGetsNoReplies(t *testing.T) {

@@ -22,6 +22,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
+	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podstate"
 )
@@ -94,9 +97,14 @@ func (a *fakeAgent) vips(uid types.UID) (texts []string) {
 func fakeForwarder(live client.Reader, now func() time.Time) *Forwarder {
 	return &Forwarder{
 		LastHop: &fakeLastHop{}, Tunnels: &fakeTunnels{}, Replies: &fakeReplies{}, Connections: &fakeConnections{}, Health: &fakeHealth{},
-		Live: live, Now: now,
+		Traffic: noEjections{}, Live: live, Now: now,
 	}
 }
+
+type noEjections struct{}
+
+func (noEjections) Applied(nodeplan.Plan)             {}
+func (noEjections) Ejected(netstate.Key) ejection.Set { return nil }
 
 // pool allows all VIPs of these tests except 198.51.100.0/24.
 func pool() *v1alpha1.DirectorPool {

@@ -55,26 +55,27 @@ type Replies interface {
 	Filters(context.Context, []Arrival) ([]telemetry.Filter, error)
 }
 
+// PodTraffic follows the traffic of the pods to which the node forwards. Its methods must not block.
+type PodTraffic interface {
+	// Applied receives the plan after each successful sync.
+	Applied(nodeplan.Plan)
+	// Ejected returns the pods of a VIP that passive failure detection has ejected.
+	Ejected(netstate.Key) ejection.Set
+}
+
 // Forwarder programs the last hop: the node forwards traffic from directors to the pods that
-// directors cannot reach directly. All exported fields except Egress, Ejected, Diverted and OnApplied are required.
+// directors cannot reach directly. All exported fields except Egress are required.
 type Forwarder struct {
 	LastHop     LastHop
 	Tunnels     Tunnels
 	Replies     Replies
 	Connections Connections
 	Health      Health
+	Traffic     PodTraffic
 	Egress      Egress
-	// TracksReplies reports whether conntrack sees the replies of a pod on the directors' network.
-	TracksReplies func(pod netip.Addr) bool
 	// Live reads Cilium's configuration from the API server.
 	Live client.Reader
 	Now  func() time.Time
-	// Ejected returns the pods of a VIP that passive failure detection has ejected.
-	Ejected func(netstate.Key) ejection.Set
-	// Diverted returns the ports for which local clients still have flows from a diversion.
-	Diverted func() []netstate.ServiceKey
-	// OnApplied receives the plan after each successful sync. It must not block.
-	OnApplied func(nodeplan.Plan)
 
 	last     lastSync
 	removals serviceRemovals
@@ -151,9 +152,7 @@ func (f *Forwarder) sync(
 	f.last.applied = next
 	f.last.capabilities = in.capabilities
 	f.last.programmed = true
-	if f.OnApplied != nil {
-		f.OnApplied(next)
-	}
+	f.Traffic.Applied(next)
 
 	filterWait := f.monitors.filters.poll(ctx, f.Replies, hop, outgoing, f.Now())
 	wait := soonest(guardWait, egressWait, lingerWait, filterWait, next.Next)
@@ -179,11 +178,7 @@ func (f *Forwarder) addFormerPods(
 ) (err error) {
 	hop.Vacated = f.former.vacancies.update(in, next, f.Now())
 	hop.Own = in.ownAddresses()
-	var diverted []netstate.ServiceKey
-	if f.Diverted != nil {
-		diverted = f.Diverted()
-	}
-	hop.Remote, err = f.former.remote.read(ctx, cache, in, *hop, diverted)
+	hop.Remote, err = f.former.remote.read(ctx, cache, in, *hop, f.Connections.Diverted())
 	return err
 }
 
@@ -191,7 +186,8 @@ func (f *Forwarder) plan(in *inputs) nodeplan.Plan {
 	observed := plan.AgentView{
 		Health:         func(probe health.Probe) health.Status { return f.checks.status(probe, f.Health.Report(probe)) },
 		Answer:         func(probe health.Probe) health.Feedback { return f.Health.Report(probe).Feedback },
-		InServiceSince: f.last.applied.InServiceSince, Now: f.Now(), Remote: in.remote, TracksReplies: f.TracksReplies, Ejected: f.Ejected,
+		InServiceSince: f.last.applied.InServiceSince, Now: f.Now(), Remote: in.remote,
+		TracksReplies: f.Connections.TracksReplies, Ejected: f.Traffic.Ejected,
 	}
 	observed.Addresses = in.ownAddresses()
 	all := nodeplan.New()

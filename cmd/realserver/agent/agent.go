@@ -13,6 +13,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 	"golang.org/x/sync/errgroup"
@@ -27,7 +28,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/nodeaddresses"
-	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
@@ -108,23 +108,30 @@ func run(ctx context.Context, o options, stderr io.Writer) error {
 	defer checks.Close()
 	hop := &lasthop.LastHop{Timeout: netns.DefaultTimeout, Changed: changed}
 	repairs := ctrlmanager.NewRepairs(log)
-	node := &repairer{hop: hop, tunnels: tunnels, replies: replies, retry: changed.Notify, report: repairs.Report}
-	c := &cluster{api: api, repairs: repairs, options: o, log: log, pods: agent, addresses: addresses.Addresses, changed: changed}
-	c.addForwarder(node, checks)
-	c.addEgress(node, runtime)
-	c.ejector = newPodEjector(hop.Handshakes(), checks, changed, log)
+	meter := podtraffic.New(podCounters, func(vip netip.Addr) bool { return sysctl.Forwards(o.sysctls, vip) })
+	node := &repairer{hop: hop, tunnels: tunnels, replies: replies, meter: meter, retry: changed, repairs: repairs}
+	c := &cluster{
+		api: api, repairs: repairs, options: o, log: log, pods: agent, addresses: addresses, changed: changed,
+		egress: newEgressNode(node, runtime, changed, withoutRepeats(log)), ejector: newPodEjector(hop.Handshakes(), checks, changed, log),
+	}
+	c.forwarder = c.newForwarder(node, checks)
 	cache := c.newFlowCache(reserveKernelMemory(o))
 	defer c.cleanUp(cache.Remove, hop.Remove, podCounters.Remove, tunnels.Restore, replies.Restore)
 	return c.runAll(ctx, node, addresses.Run, agent.Run, c.run, c.ejector.Run, node.run, cache.Run, c.egress.Run, c.egress.tracker.Run)
 }
 
-func (c *cluster) addForwarder(node *repairer, checks *health.Scheduler) {
+func withoutRepeats(log *slog.Logger) *slog.Logger {
+	return slog.New(logging.WithoutRepeats(log.Handler()))
+}
+
+// newForwarder connects the controller to the kernel. The rules for a pod go from the Forwarder through the egress
+// tracker, which adds the pods' sources, and through the repairer, which remembers them, to lasthop.LastHop.
+func (c *cluster) newForwarder(node *repairer, checks *health.Scheduler) controller.Forwarder {
 	counters := connections{LastHop: node.hop, sysctls: c.options.sysctls}
 	counters.register(metrics.Registry)
-	c.forwarder = controller.Forwarder{
-		Tunnels: repairedTunnels{node}, Replies: repairedReplies{node}, Connections: counters, Health: checks,
-		Diverted:      node.hop.Flows().Diverted,
-		TracksReplies: func(pod netip.Addr) bool { return route.TracksReplies(c.options.sysctls, pod) },
+	return controller.Forwarder{
+		LastHop: c.egress.tracker, Tunnels: repairedTunnels{node}, Replies: repairedReplies{node}, Connections: counters,
+		Health: checks, Traffic: podTraffic{c.ejector, node.meter}, Egress: controller.Egress{Node: c.egress}, Now: time.Now,
 	}
 }
 
@@ -150,7 +157,7 @@ func newChecks(api ctrlmanager.API, changed wakeup.Signal) *health.Scheduler {
 
 func (c *cluster) newFlowCache(refusal error) *reconciler.Reconciler {
 	o := c.options
-	log := slog.New(logging.WithoutRepeats(c.log.Handler()))
+	log := withoutRepeats(c.log)
 	cache := reconciler.New(reconciler.Config{
 		Enabled: o.flowCache, StateDir: o.stateDir, MaxFlows: o.maxFlows, Refusal: refusal, Changed: c.changed.Notify, Log: log,
 	})
@@ -165,20 +172,11 @@ var podCounters = lasthop.Counters{Timeout: netns.DefaultTimeout}
 // runAll runs the loops, the traffic meter and the HTTP endpoints until ctx ends or an endpoint fails.
 func (c *cluster) runAll(ctx context.Context, node *repairer, loops ...func(context.Context)) error {
 	group, ctx := errgroup.WithContext(ctx)
-	meter := podtraffic.New(podCounters, func(vip netip.Addr) bool { return sysctl.Forwards(c.options.sysctls, vip) })
-	node.counters = meter.Rebuild
-	source := &hits.Source{Source: meter, AgentDir: c.options.stateDir, OwnDir: c.options.stateDir}
+	source := &hits.Source{Source: node.meter, AgentDir: c.options.stateDir, OwnDir: c.options.stateDir}
 	traffic := &export.Collector{Source: source, MaxSeries: int(c.options.maxSeries), Log: c.log}
 	c.ejector.Register(metrics.Registry, "lvs_realserver")
-	c.forwarder.Ejected = c.ejector.Ejected
-	c.forwarder.OnApplied = func(applied nodeplan.Plan) {
-		meter.Update(applied.Endpoints)
-		c.ejector.applied.Store(&applied)
-	}
-	group.Go(func() error { meter.Run(ctx, slog.New(logging.WithoutRepeats(c.log.Handler()))); return nil })
-	loops = append(loops, func(ctx context.Context) {
-		node.hop.FollowReturned(ctx, slog.New(logging.WithoutRepeats(c.log.Handler())))
-	})
+	group.Go(func() error { node.meter.Run(ctx, withoutRepeats(c.log)); return nil })
+	group.Go(func() error { node.hop.FollowReturned(ctx, withoutRepeats(c.log)); return nil })
 	for _, loop := range loops {
 		group.Go(func() error { loop(ctx); return nil })
 	}

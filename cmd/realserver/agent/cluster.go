@@ -15,6 +15,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	controller "github.com/lvs-operator/lvs-operator/controllers/realserver"
+	"github.com/lvs-operator/lvs-operator/internal/nodeaddresses"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
@@ -33,7 +34,7 @@ type cluster struct {
 	repairs   *ctrlmanager.Repairs
 	ejector   *podEjector
 	egress    egressNode
-	addresses func() []netip.Prefix
+	addresses *nodeaddresses.Watcher
 	changed   wakeup.Signal
 
 	synced atomic.Bool
@@ -53,10 +54,10 @@ func (c *cluster) setup(mgr manager.Manager) error {
 		reserved[addr] = "the API server's address"
 	}
 	forwarder := c.forwarder
-	forwarder.Live, forwarder.Now = mgr.GetAPIReader(), time.Now
+	forwarder.Live = mgr.GetAPIReader()
 	reconciler := &controller.Controller{
 		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Node: c.options.node, Agent: c.pods, Forwarder: &forwarder,
-		Reserved: reserved, Addresses: c.addresses, Changed: c.changed, Events: mgr.GetEventRecorder("lvs-realserver"), Now: time.Now,
+		Reserved: reserved, Addresses: c.addresses.Addresses, Changed: c.changed, Events: mgr.GetEventRecorder("lvs-realserver"), Now: time.Now,
 		OnSynced: func() { c.synced.Store(true) }, FlowCache: c.flowCache,
 		ControlPlane: admission.ControlPlane{
 			Namespace: cmp.Or(c.options.pod.Namespace, "lvs-operator-system"),

@@ -3,10 +3,13 @@ package agent
 import (
 	"context"
 	"math"
+	"net/netip"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
 
@@ -20,6 +23,12 @@ type connections struct {
 func (c connections) Tracked() (entries, capacity int, err error) {
 	return sysctl.TrackedConnections(c.sysctls)
 }
+
+// TracksReplies reports whether conntrack sees the replies of a pod on the directors' network.
+func (c connections) TracksReplies(pod netip.Addr) bool { return route.TracksReplies(c.sysctls, pod) }
+
+// Diverted returns the ports for which local clients still have flows from a diversion.
+func (c connections) Diverted() []netstate.ServiceKey { return c.Flows().Diverted() }
 
 // register adds metrics that query the kernel on each scrape. They are NaN if the query fails.
 func (c connections) register(registry prometheus.Registerer) {

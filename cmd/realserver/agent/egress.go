@@ -2,12 +2,15 @@ package agent
 
 import (
 	"log/slog"
+	"net/netip"
 
 	"github.com/vishvananda/netlink"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop/flows"
 	"github.com/lvs-operator/lvs-operator/internal/plan/egress"
-	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podegress"
 )
 
@@ -17,17 +20,21 @@ const calicoBPFLink = "bpfin.cali"
 // egressNode implements controller.EgressNode.
 type egressNode struct {
 	*podegress.Monitor
+
+	flows *flows.Reconciler
+	// tracker stands between the forwarder and the node's table.
 	tracker *podegress.Tracker
 }
 
-// addEgress puts a Tracker between the forwarder and the node's table.
-func (c *cluster) addEgress(node *repairer, runtime podegress.Runtime) {
-	log := slog.New(logging.WithoutRepeats(c.log.Handler()))
-	c.egress = egressNode{podegress.NewMonitor(node.hop, c.changed.Notify, log), podegress.NewTracker(node, runtime, log)}
-	c.forwarder.LastHop = c.egress.tracker
-	c.forwarder.Egress.Node = c.egress
-	c.forwarder.Egress.Connections = node.hop.Flows().ConnectionsOf
-	metrics.Registry.MustRegister(c.egress.Monitor)
+func newEgressNode(node *repairer, runtime podegress.Runtime, changed wakeup.Signal, log *slog.Logger) egressNode {
+	monitor := podegress.NewMonitor(node.hop, changed.Notify, log)
+	metrics.Registry.MustRegister(monitor)
+	return egressNode{Monitor: monitor, flows: node.hop.Flows(), tracker: podegress.NewTracker(node, runtime, log)}
+}
+
+// ConnectionsOf implements controller.EgressNode.
+func (e egressNode) ConnectionsOf(pod netip.Addr) netstate.PodConnections {
+	return e.flows.ConnectionsOf(pod)
 }
 
 // SetPlan implements controller.EgressNode.

@@ -16,6 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+	"github.com/lvs-operator/lvs-operator/internal/realserver/podtraffic"
 )
 
 // podEjector runs passive failure detection among the pods of this node. Directors see only the
@@ -54,4 +55,17 @@ func (e *podEjector) recordEvent(pod netstate.DestinationKey, cause error) {
 		(*recorder).Eventf(vs, nil, corev1.EventTypeWarning, conditions.EventRealServerEjected, "Eject",
 			"%s port %d (%s) is %s", pod.Addr, pod.Port, endpoint.Pod, conditions.EjectedReason(cause.Error()))
 	}
+}
+
+// podTraffic implements controller.PodTraffic.
+type podTraffic struct {
+	*podEjector
+
+	meter *podtraffic.Meter
+}
+
+// Applied tells the meter and the passive failure detection which pods receive traffic.
+func (t podTraffic) Applied(applied nodeplan.Plan) {
+	t.meter.Update(applied.Endpoints)
+	t.applied.Store(&applied)
 }

@@ -11,6 +11,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
+	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+	"github.com/lvs-operator/lvs-operator/internal/realserver/podtraffic"
 )
 
 // repairer passes the controller's requests to the kernel, and repeats the last ones when another
@@ -19,9 +22,10 @@ type repairer struct {
 	hop     *lasthop.LastHop
 	tunnels *route.TunnelEnd
 	replies *route.Replies
-	// counters restores the traffic counters, and retry requests a reconcile. Neither blocks.
-	counters, retry func()
-	report          func(what string)
+	meter   *podtraffic.Meter
+	repairs *ctrlmanager.Repairs
+	// retry requests a reconcile.
+	retry wakeup.Signal
 
 	// mu is held during each request. The other fields are the arguments of the last ones.
 	mu              sync.Mutex
@@ -92,7 +96,7 @@ func (r *repairer) run(ctx context.Context) {
 	for batch := range drift.Watch(ctx, 0, concernsAgent) {
 		// The reconcile reports an error that persists.
 		if err := r.repair(ctx, batch); err != nil || slices.Contains(batch, drift.Change{Kind: drift.Lost}) {
-			r.retry()
+			r.retry.Notify()
 		}
 	}
 }
@@ -105,7 +109,7 @@ func (r *repairer) repair(ctx context.Context, batch []drift.Change) error {
 	}
 	var tunnelErr, rulesErr, repliesErr error
 	if len(r.vips) > 0 && r.reportAll(batch, route.AffectsTunnels) {
-		r.tunnels.ReportSettings(r.report)
+		r.tunnels.ReportSettings(r.repairs.Report)
 		_, tunnelErr = r.tunnels.Prepare(ctx, r.vips, r.directors)
 		r.tunnels.ReportSettings(nil)
 	}
@@ -114,12 +118,12 @@ func (r *repairer) repair(ctx context.Context, batch []drift.Change) error {
 		rulesErr = r.hop.Set(ctx, r.rules)
 	}
 	if len(r.rules.Returning) > 0 && r.reportAll(batch, route.AffectsReplies) || slices.Contains(batch, drift.Change{Kind: drift.Setting}) {
-		r.replies.ReportSettings(r.report)
+		r.replies.ReportSettings(r.repairs.Report)
 		_, repliesErr = r.replies.Prepare(ctx, r.networks)
 		r.replies.ReportSettings(nil)
 	}
 	if r.reportAll(batch, affectsCounters) {
-		r.counters()
+		r.meter.Rebuild()
 	}
 	return errors.Join(tunnelErr, rulesErr, repliesErr)
 }
@@ -129,7 +133,7 @@ func (r *repairer) repair(ctx context.Context, batch []drift.Change) error {
 func (r *repairer) reportAll(batch []drift.Change, matches func(drift.Change) bool) bool {
 	for _, c := range batch {
 		if matches(c) && c.Kind != drift.Setting {
-			r.report(c.String())
+			r.repairs.Report(c.String())
 		}
 	}
 	return slices.ContainsFunc(batch, matches)
