@@ -83,7 +83,7 @@ func (s *session) newLink(name string) (link, error) {
 	l.checks = &vipcheck.Link{
 		Network: l.network, Connect: s.cfg.Network.Connect, Firewall: s.firewall.ChainsBySource,
 		Origin:      func() (vipprobe.Prober, bool) { return selfcheck.Origin(s.env, name) },
-		ReversePath: s.firewall.ReversePath.OfService,
+		ReversePath: s.reversePath.OfService,
 	}
 	return l, nil
 }

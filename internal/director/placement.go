@@ -10,7 +10,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director/report"
-	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
+	"github.com/lvs-operator/lvs-operator/internal/director/reversepath"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/director/vipcheck"
@@ -58,6 +58,7 @@ func (s *session) runLinks(ctx context.Context) {
 	wg.Go(func() { s.connSync.Run(ctx) })
 	wg.Go(func() { s.Plans.Addresses.Run(ctx, s.links, s.elections.IsPoolAnswer) })
 	wg.Go(func() { s.firewall.Run(ctx, s.links) })
+	wg.Go(func() { s.reversePath.Run(ctx) })
 	var err error
 	for s.awaitChange(ctx, err) {
 		if err = s.place(ctx, running); err != nil && ctx.Err() == nil {
@@ -178,7 +179,7 @@ type Location struct {
 	// Unreachable is why clients cannot reach the address while this director is active.
 	Unreachable conditions.Failure
 	// Filtered is the address's traffic that a reverse path filter on the node drops.
-	Filtered selfcheck.Filtered
+	Filtered reversepath.Filtered
 }
 
 // Locate returns the Location of an address, or the zero value without a pool.
@@ -190,7 +191,7 @@ func (d *Director) Locate(vip netip.Addr) Location {
 	view := s.env.View()
 	desired, _ := d.Plans.Plan(netstate.Key{Addr: vip})
 	at := Location{Fault: view.FaultOf(vip), Unreachable: report.Unreachable(view, s.routes.Status(), vip, desired.RackNetwork)}
-	at.Filtered = s.firewall.ReversePath.Of(vip)
+	at.Filtered = s.reversePath.Of(vip)
 	if !view.Routed(vip) {
 		at.Note = uplink.Misplaced(view.Placement, vip)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/peerhealth"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/reversepath"
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
@@ -33,20 +34,21 @@ type session struct {
 	*shared
 
 	// name is the pool's name.
-	name      string
-	env       *state.Env
-	gossip    *peers.Gossip
-	elections *roles.Elections
-	candidacy *candidacy
-	vips      *advertise.Table
-	routes    *routes.Advertiser
-	preparer  *uplink.Preparer
-	relay     *handoff.Relay
-	connSync  *handoff.ConnSync
-	health    *peerhealth.Exchange
-	servers   *hosts.CutOff
-	firewall  *selfcheck.Checker
-	links     *linkSet
+	name        string
+	env         *state.Env
+	gossip      *peers.Gossip
+	elections   *roles.Elections
+	candidacy   *candidacy
+	vips        *advertise.Table
+	routes      *routes.Advertiser
+	preparer    *uplink.Preparer
+	relay       *handoff.Relay
+	connSync    *handoff.ConnSync
+	health      *peerhealth.Exchange
+	servers     *hosts.CutOff
+	firewall    *selfcheck.Checker
+	reversePath *reversepath.Checker
+	links       *linkSet
 	// evaluate triggers evaluateLoop, and relink restarts runLinks.
 	evaluate, relink wakeup.Signal
 	done             chan struct{}

@@ -98,7 +98,7 @@ func (s *session) describeNetwork(view *state.View, status *conditions.DirectorO
 	}
 	connSync := s.connSync.Status()
 	status.SyncAddress = connSync.Source
-	status.Interfaces = report.Interfaces(view).WithFilter(s.firewall.ReversePath.Worst())
+	status.Interfaces = report.Interfaces(view).WithFilter(s.reversePath.Worst())
 	status.Syncing = report.Syncing(connSync, s.peerSet().List)
 	status.Routing = report.Routing(s.routes.Status(), s.health.Differing())
 }

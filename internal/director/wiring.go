@@ -9,6 +9,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/peerhealth"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/reversepath"
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
@@ -134,6 +135,7 @@ func (s *session) wireChecks() {
 		check.Publish = s.gossip.Publish
 	}
 	s.firewall = selfcheck.New(s.env, check)
+	s.reversePath = reversepath.New(s.env, cfg.Network.Firewall, worker.Store)
 	s.Plans.Replanned.Add(worker.Store.Keys()...)
 	s.servers = hosts.NewCutOff(s.env, hosts.CutOffConfig{
 		Replanned:    s.Plans.Replanned.Take,

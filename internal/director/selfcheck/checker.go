@@ -2,7 +2,6 @@
 // There are two kinds of evidence: peers connect to this director's services and report the result
 // by gossip (probe.go), and the director compares its own packet counters (counters.go). If either
 // shows drops, the director searches its firewall for the responsible chain. Start with Checker.Run.
-// reversepath.go finds the IPv6 traffic that a reverse path filter drops after IPVS.
 package selfcheck
 
 import (
@@ -83,8 +82,6 @@ type Dropped struct {
 
 // Checker checks the firewall for all links.
 type Checker struct {
-	ReversePath *ReversePath
-
 	env *state.Env
 	cfg Config
 
@@ -103,14 +100,11 @@ type Checker struct {
 
 // New returns a Checker.
 func New(env *state.Env, cfg Config) *Checker {
-	return &Checker{ReversePath: newReversePath(env, cfg.Firewall, cfg.Store), env: env, cfg: cfg, probes: map[probeKey]probeHistory{}}
+	return &Checker{env: env, cfg: cfg, probes: map[probeKey]probeHistory{}}
 }
 
 // Run checks until ctx ends.
 func (c *Checker) Run(ctx context.Context, network Network) {
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	wg.Go(func() { c.ReversePath.run(ctx) })
 	var probedAt, countedAt time.Time
 	for wakeup.SleepUntilTick(ctx, retryInterval) {
 		if c.cfg.Publish != nil && (c.anyUnanswered() || time.Since(probedAt).Round(time.Second) >= probeInterval) {

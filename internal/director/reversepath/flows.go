@@ -1,4 +1,4 @@
-package selfcheck
+package reversepath
 
 import (
 	"cmp"
