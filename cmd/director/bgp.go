@@ -9,7 +9,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
-	"github.com/lvs-operator/lvs-operator/internal/director/report"
+	"github.com/lvs-operator/lvs-operator/internal/director/observe/report"
 	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director"
-	"github.com/lvs-operator/lvs-operator/internal/director/report"
+	"github.com/lvs-operator/lvs-operator/internal/director/observe/report"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )

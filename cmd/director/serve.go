@@ -14,7 +14,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director"
-	"github.com/lvs-operator/lvs-operator/internal/director/inspect"
+	"github.com/lvs-operator/lvs-operator/internal/director/observe/inspect"
 	"github.com/lvs-operator/lvs-operator/internal/director/repair"
 	"github.com/lvs-operator/lvs-operator/internal/flowcache/hits"
 	"github.com/lvs-operator/lvs-operator/internal/flowcache/tcfilter"

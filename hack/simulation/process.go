@@ -12,8 +12,8 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/hack/simulation/lan"
 	"github.com/lvs-operator/lvs-operator/internal/director"
-	"github.com/lvs-operator/lvs-operator/internal/director/arppolicy"
-	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
+	"github.com/lvs-operator/lvs-operator/internal/director/attract/arppolicy"
+	"github.com/lvs-operator/lvs-operator/internal/director/evidence/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
 	"github.com/lvs-operator/lvs-operator/internal/election/timedleases"

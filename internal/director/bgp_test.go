@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
-	"github.com/lvs-operator/lvs-operator/internal/director/routes"
+	"github.com/lvs-operator/lvs-operator/internal/director/attract/routes"
 )
 
 // fakeSpeaker establishes the sessions that have the right password.

@@ -2,7 +2,7 @@ package director
 
 import (
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
-	"github.com/lvs-operator/lvs-operator/internal/director/arming"
+	"github.com/lvs-operator/lvs-operator/internal/director/attract/arming"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 )
 

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/arppolicy"
-	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
+	"github.com/lvs-operator/lvs-operator/internal/director/attract/arppolicy"
+	"github.com/lvs-operator/lvs-operator/internal/director/evidence/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
-	"github.com/lvs-operator/lvs-operator/internal/director/report"
-	"github.com/lvs-operator/lvs-operator/internal/director/reversepath"
+	"github.com/lvs-operator/lvs-operator/internal/director/evidence/vipcheck"
+	"github.com/lvs-operator/lvs-operator/internal/director/observe/report"
+	"github.com/lvs-operator/lvs-operator/internal/director/observe/reversepath"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
-	"github.com/lvs-operator/lvs-operator/internal/director/vipcheck"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )

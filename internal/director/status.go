@@ -9,8 +9,8 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
-	"github.com/lvs-operator/lvs-operator/internal/director/report"
-	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
+	"github.com/lvs-operator/lvs-operator/internal/director/evidence/selfcheck"
+	"github.com/lvs-operator/lvs-operator/internal/director/observe/report"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/syncwire"
-	"github.com/lvs-operator/lvs-operator/internal/director/syncwire/syncwiretest"
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff/syncwire"
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff/syncwire/syncwiretest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"

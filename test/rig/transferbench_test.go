@@ -19,8 +19,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/load"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
-	"github.com/lvs-operator/lvs-operator/internal/director/syncwire"
-	"github.com/lvs-operator/lvs-operator/internal/director/syncwire/syncwiretest"
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff/syncwire"
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff/syncwire/syncwiretest"
 )
 
 var transferSizes = flag.String("transfer-entries", "10000", "the comma-separated, rising table `sizes` of TestTransferCost")

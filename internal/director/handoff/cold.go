@@ -3,7 +3,7 @@ package handoff
 import (
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/bulksync"
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff/bulksync"
 )
 
 const (

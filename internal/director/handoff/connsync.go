@@ -12,9 +12,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/bulksync"
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff/bulksync"
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff/syncwire"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
-	"github.com/lvs-operator/lvs-operator/internal/director/syncwire"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"

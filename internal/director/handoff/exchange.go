@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/bulksync"
-	"github.com/lvs-operator/lvs-operator/internal/director/staleflows"
-	"github.com/lvs-operator/lvs-operator/internal/director/syncwire"
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff/bulksync"
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff/staleflows"
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff/syncwire"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"

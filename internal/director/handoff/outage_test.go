@@ -5,10 +5,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff/syncwire"
+	wire "github.com/lvs-operator/lvs-operator/internal/director/handoff/syncwire/syncwiretest"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
-	"github.com/lvs-operator/lvs-operator/internal/director/syncwire"
-	wire "github.com/lvs-operator/lvs-operator/internal/director/syncwire/syncwiretest"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/liveness"

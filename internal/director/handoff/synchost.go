@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/bulksync"
-	"github.com/lvs-operator/lvs-operator/internal/director/staleflows"
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff/bulksync"
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff/staleflows"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"

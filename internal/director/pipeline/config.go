@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"net/netip"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/hosts"
+	"github.com/lvs-operator/lvs-operator/internal/director/evidence/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/health/passive"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"

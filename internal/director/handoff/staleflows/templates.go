@@ -1,0 +1,87 @@
+package staleflows
+
+import (
+	"hash/maphash"
+	"maps"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff/syncwire"
+)
+
+const (
+	// expiryTime is how long a template with the shortest timeout takes to disappear.
+	expiryTime = 1500 * time.Millisecond
+	// maxTemplates takes about 10 MB. Further templates stay as the kernel has received them.
+	maxTemplates  = 1 << 18
+	pruneInterval = time.Minute
+)
+
+// templates makes a standby's persistence templates lead to the same servers as the active director's.
+//
+// The kernel never changes the server of a template that it has received, so it misses a client's move. It also fails to
+// bind the templates of a marked service: see syncwire.Match.TemplateServer. Such a template must expire, and is then sent again.
+type templates struct {
+	seed maphash.Seed
+	// inKernel has the templates that are known to exist, by the hash of their flow.
+	inKernel  map[uint64]template
+	replacing map[syncwire.Flow]received
+	prunedAt  time.Time
+}
+
+type template struct {
+	// server is a hash, and expires is in Unix seconds.
+	server  uint64
+	expires int64
+}
+
+func newTemplates() templates {
+	return templates{seed: maphash.MakeSeed(), inKernel: map[uint64]template{}, replacing: map[syncwire.Flow]received{}}
+}
+
+func (t *templates) pending() bool { return len(t.replacing) > 0 }
+
+// observe takes a template that the kernel has received, and returns the record that expires it if it is wrong.
+func (t *templates) observe(r syncwire.Record, match syncwire.Match, now time.Time) []syncwire.Record {
+	t.prune(now)
+	key := maphash.Comparable(t.seed, r.Flow)
+	have, known := t.inKernel[key]
+	if !known && len(t.inKernel) >= maxTemplates {
+		return nil
+	}
+	if !known || have.expires < now.Unix() {
+		have.server = maphash.Comparable(t.seed, r.Server)
+	}
+	have.expires = now.Add(r.Timeout).Unix()
+	t.inKernel[key] = have
+
+	r.Server = match.TemplateServer(r)
+	// This record has renewed a template that was about to expire.
+	_, interrupted := t.replacing[r.Flow]
+	wrong := match.Present && have.server != maphash.Comparable(t.seed, r.Server)
+	begins := wrong && len(t.replacing) < maxFlows
+	if !interrupted && !begins {
+		return nil
+	}
+	t.replacing[r.Flow] = received{r, now}
+	r.Timeout = time.Second
+	return []syncwire.Record{r}
+}
+
+// due returns up to limit templates whose predecessors have expired.
+func (t *templates) due(now time.Time, limit int) (records []syncwire.Record) {
+	for flow, r := range t.replacing {
+		if now.Sub(r.at) >= expiryTime && len(records) < limit {
+			delete(t.replacing, flow)
+			t.inKernel[maphash.Comparable(t.seed, flow)] = template{maphash.Comparable(t.seed, r.Server), now.Add(r.Timeout).Unix()}
+			records = append(records, r.Record)
+		}
+	}
+	return records
+}
+
+func (t *templates) prune(now time.Time) {
+	if now.Sub(t.prunedAt) >= pruneInterval {
+		t.prunedAt = now
+		maps.DeleteFunc(t.inKernel, func(_ uint64, have template) bool { return have.expires < now.Unix() })
+	}
+}
