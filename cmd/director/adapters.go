@@ -21,7 +21,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -161,7 +161,7 @@ func (p forwarder) Site() virtualserver.Site {
 	local := p.director.Local()
 	site := virtualserver.Site{
 		Node: p.options.node, Pool: local.Pool, Interface: local.Interface, Source: local.Source, Placement: local.Placement,
-		Reserved: map[netip.Addr]string{}, Reach: p.director.Routes.Lookup, NeedsMarks: local.NeedsMarks,
+		Reserved: map[netip.Addr]string{}, Reach: p.director.RouteCache.Lookup, NeedsMarks: local.NeedsMarks,
 		Own: local.Own, Gateways: local.Gateways,
 		ControlPlane: admission.ControlPlane{Namespace: p.options.namespace, Address: p.options.controlPlane.Addr()},
 	}
@@ -203,8 +203,8 @@ func kernelOf(k *kernel.Client) director.NodeKernel {
 	return struct {
 		hostKernel
 		*netdev.Links
-		*route.Resolver
-		*route.Delivery
+		*routetable.Resolver
+		*routetable.Delivery
 		*kernel.Guard
 		*ipvs.Syncer
 	}{k, k.Links, k.Routes, k.Delivery, k.Guard, k.Syncer}

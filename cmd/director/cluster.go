@@ -29,7 +29,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
 	"github.com/lvs-operator/lvs-operator/internal/bgp/speaker"
 	"github.com/lvs-operator/lvs-operator/internal/director"
-	"github.com/lvs-operator/lvs-operator/internal/director/attract/routes"
+	"github.com/lvs-operator/lvs-operator/internal/director/attract/bgproutes"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/hosts/probe"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
@@ -110,7 +110,7 @@ func newCluster(ctx context.Context, o options, k *kernel.Client, log *slog.Logg
 	c.director = director.New(c.directorConfig(k, log))
 	c.plans = c.director.Plans
 	c.nat = natcheck.New(natcheck.Config{
-		Node: o.node, Plans: c.plans.Store.TranslatedPlans, Statistics: k.IPVS().Statistics, Reach: c.director.Routes.Lookup,
+		Node: o.node, Plans: c.plans.Store.TranslatedPlans, Statistics: k.IPVS().Statistics, Reach: c.director.RouteCache.Lookup,
 		Changed: func(key netstate.Key) { c.changed.Add(key) },
 	})
 	return c, nil
@@ -160,7 +160,7 @@ func (c *cluster) directorConfig(k *kernel.Client, log *slog.Logger) director.Co
 		KubeProxyExcludesVIPs: o.kubeProxyExcludesVIPs,
 		Metrics:               metrics.Registry,
 		Log:                   log,
-		BGP: func(ctx context.Context, id bgp.Identity, changed func()) (routes.Speaker, error) {
+		BGP: func(ctx context.Context, id bgp.Identity, changed func()) (bgproutes.Speaker, error) {
 			return speaker.Start(ctx, id, log, changed)
 		},
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/platform/capability"
 	"github.com/lvs-operator/lvs-operator/internal/platform/version"
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
@@ -27,7 +27,7 @@ func runCommand(ctx context.Context, o options, stderr io.Writer) error {
 	return withHost(ctx, o, func(host hostKernel) error {
 		dir := realserver.StateDir(o.stateDir)
 		reconciler := realserver.Reconciler{Host: host, VIPs: o.vips, Interval: o.interval, Log: log}
-		tunnel := route.HostTunnel{End: host.tunnel, VIPs: o.vips, From: o.tunnelFrom}
+		tunnel := routetable.HostTunnel{End: host.tunnel, VIPs: o.vips, From: o.tunnelFrom}
 		if err := setUpVIPs(ctx, o, host, &reconciler); err != nil {
 			return err
 		}
@@ -44,7 +44,7 @@ func runCommand(ctx context.Context, o options, stderr io.Writer) error {
 		if o.once {
 			return nil
 		}
-		err := withLocalClients(host, o.forwarded, func(clients *route.LocalClients) error {
+		err := withLocalClients(host, o.forwarded, func(clients *routetable.LocalClients) error {
 			var maintaining sync.WaitGroup
 			defer maintaining.Wait()
 			if o.tunnel {
@@ -163,7 +163,7 @@ func withHost(ctx context.Context, o options, fn func(hostKernel) error) error {
 // hostKernel is the host's VIPs and its tunnel end.
 type hostKernel struct {
 	*loopback.RealServer
-	tunnel    *route.TunnelEnd
+	tunnel    *routetable.TunnelEnd
 	namespace netns.Options
 }
 
@@ -172,7 +172,7 @@ func open(o options) (host hostKernel, err error) {
 	if host.RealServer, err = loopback.NewRealServer(host.namespace); err != nil {
 		return host, err
 	}
-	if host.tunnel, err = route.NewTunnelEnd(host.namespace); err != nil {
+	if host.tunnel, err = routetable.NewTunnelEnd(host.namespace); err != nil {
 		return host, errors.Join(err, host.RealServer.Close())
 	}
 	return host, nil

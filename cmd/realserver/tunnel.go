@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
 )
 
 // setUpTunnel prepares the tunnel, or removes that of an earlier run if it has no sources.
-func setUpTunnel(ctx context.Context, dir realserver.StateDir, tunnel route.HostTunnel) error {
+func setUpTunnel(ctx context.Context, dir realserver.StateDir, tunnel routetable.HostTunnel) error {
 	if len(tunnel.From) == 0 {
 		return restoreTunnel(ctx, dir, tunnel.End)
 	}
@@ -21,7 +21,7 @@ func setUpTunnel(ctx context.Context, dir realserver.StateDir, tunnel route.Host
 }
 
 // restoreTunnel does nothing unless a run with this state directory has set up a tunnel.
-func restoreTunnel(ctx context.Context, dir realserver.StateDir, end *route.TunnelEnd) error {
+func restoreTunnel(ctx context.Context, dir realserver.StateDir, end *routetable.TunnelEnd) error {
 	if sources, err := dir.TunnelSources(); err == nil && len(sources) == 0 {
 		return nil
 	}
@@ -32,7 +32,7 @@ func restoreTunnel(ctx context.Context, dir realserver.StateDir, end *route.Tunn
 }
 
 // readTunnelStatus adds the tunnel, if there is one, to a status that has its VIPs.
-func readTunnelStatus(ctx context.Context, dir realserver.StateDir, end *route.TunnelEnd, status *realserver.Status) (err error) {
+func readTunnelStatus(ctx context.Context, dir realserver.StateDir, end *routetable.TunnelEnd, status *realserver.Status) (err error) {
 	if status.TunnelSources, err = dir.TunnelSources(); err != nil || len(status.TunnelSources) == 0 {
 		return err
 	}
@@ -40,6 +40,6 @@ func readTunnelStatus(ctx context.Context, dir realserver.StateDir, end *route.T
 	if err := checkCapability(); err != nil {
 		return fmt.Errorf("checking the tunnel: %w", err)
 	}
-	status.TunnelProblems, err = route.HostTunnel{End: end, VIPs: status.VIPs, From: status.TunnelSources}.Problems(ctx)
+	status.TunnelProblems, err = routetable.HostTunnel{End: end, VIPs: status.VIPs, From: status.TunnelSources}.Problems(ctx)
 	return err
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
@@ -60,7 +60,7 @@ func (k *nodeKernel) address() netip.Prefix { return netip.PrefixFrom(k.node.Add
 func (k *nodeKernel) Facts(context.Context) (kernel.Facts, error) {
 	facts := kernel.Facts{Release: "6.1.0", IPVS: true, Addresses: []netip.Prefix{k.address()}}
 	if gateway := k.node.nextHop(); gateway.IsValid() {
-		facts.Gateways, facts.DefaultRoutes = []netip.Addr{gateway}, []route.Reach{{Link: linkName, Gateway: gateway}}
+		facts.Gateways, facts.DefaultRoutes = []netip.Addr{gateway}, []routetable.Reach{{Link: linkName, Gateway: gateway}}
 	}
 	if prepared, ok := k.Node(); ok {
 		facts.Links = prepared.Links
@@ -100,8 +100,8 @@ func (k *nodeKernel) WatchLink(ctx context.Context, name string) (<-chan netdev.
 	return links, nil
 }
 
-func (k *nodeKernel) Reach(_ context.Context, addr netip.Addr) (route.Reach, error) {
-	return route.Reach{Link: linkName, Local: addr == k.node.Addr}, nil
+func (k *nodeKernel) Reach(_ context.Context, addr netip.Addr) (routetable.Reach, error) {
+	return routetable.Reach{Link: linkName, Local: addr == k.node.Addr}, nil
 }
 
 func (k *nodeKernel) SourceTo(netip.Addr) netip.Addr { return k.node.Addr }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
-	"github.com/lvs-operator/lvs-operator/internal/director/attract/routes"
+	"github.com/lvs-operator/lvs-operator/internal/director/attract/bgproutes"
 )
 
 // fakeSpeaker establishes the sessions that have the right password.
@@ -26,7 +26,7 @@ type fakeSpeaker struct {
 func (s *fakeSpeaker) locked(do func()) { s.mu.Lock(); defer s.mu.Unlock(); do() }
 
 func (s *fakeSpeaker) install(c *Config) {
-	c.BGP = func(context.Context, bgp.Identity, func()) (routes.Speaker, error) {
+	c.BGP = func(context.Context, bgp.Identity, func()) (bgproutes.Speaker, error) {
 		s.locked(func() { s.running = true })
 		return s, nil
 	}

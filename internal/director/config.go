@@ -11,7 +11,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/director/attract/arming"
 	"github.com/lvs-operator/lvs-operator/internal/director/attract/arppolicy"
-	"github.com/lvs-operator/lvs-operator/internal/director/attract/routes"
+	"github.com/lvs-operator/lvs-operator/internal/director/attract/bgproutes"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/peerprobe"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/selfcheck"
@@ -26,7 +26,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/health/passive"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
@@ -75,8 +75,8 @@ type Network struct {
 	Dial peerprobe.Dial
 	// FailStatic lets the kernel answer ARP and NDP when no process does. Nil disables that.
 	FailStatic arming.Kernel
-	// RefusedRoutes is route.Delivery.Refusals. It may be nil.
-	RefusedRoutes func() []route.Refusal
+	// RefusedRoutes is routetable.Delivery.Refusals. It may be nil.
+	RefusedRoutes func() []routetable.Refusal
 	// Ping is ping.Probe. Nil leaves directors and the owners of VIPs to ARP and NDP alone.
 	Ping func(ctx context.Context, index int, targets []netip.Addr) map[netip.Addr]bool
 	// Hosts probes the hosts of real servers. Its zero value leaves them to ARP and NDP alone.
@@ -109,7 +109,7 @@ type Listener interface {
 	// StatusChanged is called when the status of a VIP has changed. The zero Key stands for the director.
 	StatusChanged(netstate.Key)
 	// SiteChanged is called when all plans must be recomputed, because the pool or a property of the
-	// node has changed. See Director.Local and Director.Routes.
+	// node has changed. See Director.Local and Director.RouteCache.
 	SiteChanged()
 	// RoleChanged is called when the director becomes active or standby in one of a pool's groups.
 	RoleChanged(pool string, groups int, to roles.Transition)
@@ -126,7 +126,7 @@ type Config struct {
 	Kernel  NodeKernel
 	Network Network
 	// BGP is called only for a pool that uses BGP.
-	BGP routes.StartSpeaker
+	BGP bgproutes.StartSpeaker
 	// Leases is a dedicated client for the Leases in the operator's Namespace.
 	Leases   election.Leases
 	Cluster  Cluster

@@ -28,7 +28,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
-	"github.com/lvs-operator/lvs-operator/internal/director/attract/routes"
+	"github.com/lvs-operator/lvs-operator/internal/director/attract/bgproutes"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/vipcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/observe/portcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
@@ -70,8 +70,8 @@ func (s *shared) needsMarks(facts kernel.Facts) bool {
 // Director forwards the VIPs of one pool on one node.
 type Director struct {
 	shared
-	// Routes looks up the routes to real servers. A result is valid until Listener.SiteChanged is called.
-	Routes *uplink.RouteCache
+	// RouteCache looks up the routes to real servers. A result is valid until Listener.SiteChanged is called.
+	RouteCache *uplink.RouteCache
 	// Ports finds the TCP ports on which no handshake completes.
 	Ports *portcheck.Checker
 	// poolChanged is notified when pool has changed.
@@ -99,7 +99,7 @@ func New(cfg Config) *Director {
 		shared: shared{
 			cfg: cfg, checkpoints: checkpoint.NewStore(cfg.StateDir, cfg.Log), metrics: newMetrics(cfg.Metrics),
 		},
-		Routes:      uplink.NewRouteCache(cfg.Kernel, cfg.Listener.SiteChanged, cfg.Log),
+		RouteCache:  uplink.NewRouteCache(cfg.Kernel, cfg.Listener.SiteChanged, cfg.Log),
 		poolChanged: wakeup.NewSignal(),
 		loaded:      make(chan struct{}),
 	}
@@ -115,11 +115,11 @@ func New(cfg Config) *Director {
 	})
 	d.Plans.Detector.Register(cfg.Metrics, "lvs_director")
 	d.Ports = portcheck.New(portcheck.Config{Store: d.Plans.Store, Probe: passive.Probe, Changed: cfg.Listener.StatusChanged, Log: cfg.Log})
-	cfg.Metrics.MustRegister(routes.Collector(func() (string, *routes.Status) {
+	cfg.Metrics.MustRegister(bgproutes.Collector(func() (string, *bgproutes.Status) {
 		if s := d.current(); s != nil {
-			return s.name, s.routes.Status()
+			return s.name, s.bgpRoutes.Status()
 		}
-		return "", &routes.Status{}
+		return "", &bgproutes.Status{}
 	}))
 	return d
 }
@@ -131,7 +131,7 @@ func (d *Director) Run(ctx context.Context) {
 	d.load(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { d.Plans.Run(ctx) })
-	wg.Go(func() { d.Routes.Run(ctx) })
+	wg.Go(func() { d.RouteCache.Run(ctx) })
 	wg.Go(func() {
 		if wakeup.Sleep(ctx, checkpointDelay) && d.restore() {
 			d.reevaluate()

@@ -27,7 +27,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
@@ -277,8 +277,8 @@ func (n *fakeNode) WatchLink(ctx context.Context, name string) (<-chan netdev.Li
 
 func (n *fakeNode) WatchRoutes(context.Context) (<-chan struct{}, error) { return n.routes, nil }
 
-func (n *fakeNode) Reach(context.Context, netip.Addr) (route.Reach, error) {
-	return route.Reach{Link: "eth0"}, nil
+func (n *fakeNode) Reach(context.Context, netip.Addr) (routetable.Reach, error) {
+	return routetable.Reach{Link: "eth0"}, nil
 }
 
 func (n *fakeNode) SetRelay(_ context.Context, relay guard.Relay) error {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -16,11 +16,11 @@ func TestNetworkFaultReachesTheStatusOfItsVIPs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var refused, vipChanged, directorChanged atomic.Bool
 		p := startAs(t, "lb-1", newNode(11), &fakeLeases{}, t.TempDir(), func(c *Config) {
-			c.Network.RefusedRoutes = func() []route.Refusal {
+			c.Network.RefusedRoutes = func() []routetable.Refusal {
 				if !refused.Load() {
 					return nil
 				}
-				return []route.Refusal{{Node: vip1.Addr.Next(), Cause: "no such device"}}
+				return []routetable.Refusal{{Node: vip1.Addr.Next(), Cause: "no such device"}}
 			}
 			c.Changed = func(key netstate.Key) {
 				vipChanged.CompareAndSwap(false, key == vip1)

@@ -14,7 +14,7 @@ import (
 func (d *Director) vipChanged(key netstate.Key) {
 	if s := d.current(); s != nil {
 		s.vips.Sync(key)
-		s.routes.Recheck(key)
+		s.bgpRoutes.Recheck(key)
 		s.relay.UpdateVIP(key.Addr)
 		s.connSync.UpdateVIP(key)
 		s.env.Reevaluate()

@@ -190,7 +190,7 @@ func (d *Director) Locate(vip netip.Addr) Location {
 	}
 	view := s.env.View()
 	desired, _ := d.Plans.Plan(netstate.Key{Addr: vip})
-	at := Location{Fault: view.FaultOf(vip), Unreachable: report.Unreachable(view, s.routes.Status(), vip, desired.RackNetwork)}
+	at := Location{Fault: view.FaultOf(vip), Unreachable: report.Unreachable(view, s.bgpRoutes.Status(), vip, desired.RackNetwork)}
 	at.Filtered = s.reversePath.Of(vip)
 	if !view.Routed(vip) {
 		at.Note = uplink.Misplaced(view.Placement, vip)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/director/attract/advertise"
 	"github.com/lvs-operator/lvs-operator/internal/director/attract/arming"
-	"github.com/lvs-operator/lvs-operator/internal/director/attract/routes"
+	"github.com/lvs-operator/lvs-operator/internal/director/attract/bgproutes"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/peerhealth"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/selfcheck"
@@ -40,7 +40,7 @@ type session struct {
 	elections   *roles.Elections
 	candidacy   *candidacy
 	vips        *advertise.Table
-	routes      *routes.Advertiser
+	bgpRoutes   *bgproutes.Advertiser
 	preparer    *uplink.Preparer
 	relay       *handoff.Relay
 	connSync    *handoff.ConnSync
@@ -70,12 +70,12 @@ func (s *session) run(ctx context.Context) (handedOver bool) {
 	wg.Go(func() { s.syncLoop(running, evaluated) })
 	wg.Go(func() { s.gossip.Run(running) })
 	wg.Go(func() { wakeup.Restart(running, s.relink, s.runLinks) })
-	wg.Go(func() { s.routes.Run(running) })
+	wg.Go(func() { s.bgpRoutes.Run(running) })
 	wg.Go(func() { s.Plans.Hosts.Run(running) })
 
 	<-ctx.Done()
 	drained := make(chan bool, 1)
-	go func() { drained <- s.routes.Drain(running) }()
+	go func() { drained <- s.bgpRoutes.Drain(running) }()
 	handedOver = s.elections.Yield(running)
 	return <-drained || handedOver
 }
@@ -132,12 +132,12 @@ func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 		own := election.Candidacy{Candidate: result.waiting == Waiting{}, Cold: s.connSync.Status().Cold}
 		s.elections.SetCandidacy(own, roles.Impairments{
 			Firewalled:   len(s.firewall.Dropped()) > 0,
-			Unrouted:     s.routes.Status().Unrouted(),
-			LacksSession: s.routes.Status().LacksSession,
+			Unrouted:     s.bgpRoutes.Status().Unrouted(),
+			LacksSession: s.bgpRoutes.Status().LacksSession,
 			Rejected:     result.rejected,
 			Servers:      servers,
 		})
-		s.routes.Recheck()
+		s.bgpRoutes.Recheck()
 		s.forwardGossip()
 		view, set := s.env.View(), s.peerSet()
 		s.gossip.Configure(state.PreferredSource(s.env.WithoutVIPs(view.Primary().Addresses)), view.Pool.Gossip, set)

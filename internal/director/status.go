@@ -100,7 +100,7 @@ func (s *session) describeNetwork(view *state.View, status *conditions.DirectorO
 	status.SyncAddress = connSync.Source
 	status.Interfaces = report.Interfaces(view).WithFilter(s.reversePath.Worst())
 	status.Syncing = report.Syncing(connSync, s.peerSet().List)
-	status.Routing = report.Routing(s.routes.Status(), s.health.Differing())
+	status.Routing = report.Routing(s.bgpRoutes.Status(), s.health.Differing())
 }
 
 func (s *session) describeRoles(view *state.View, status *conditions.DirectorOutcome) {

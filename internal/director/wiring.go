@@ -5,7 +5,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director/attract/advertise"
-	"github.com/lvs-operator/lvs-operator/internal/director/attract/routes"
+	"github.com/lvs-operator/lvs-operator/internal/director/attract/bgproutes"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/peerhealth"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/selfcheck"
@@ -61,7 +61,7 @@ func (s *session) wireForwarding(restored *checkpoint.Checkpoint) {
 	for _, key := range worker.Store.Keys() {
 		s.relay.UpdateVIP(key.Addr)
 	}
-	s.routes = routes.New(s.env, routes.Config{
+	s.bgpRoutes = bgproutes.New(s.env, bgproutes.Config{
 		Start:     s.cfg.BGP,
 		Store:     worker.Store,
 		SourceTo:  s.cfg.Kernel.SourceTo,

@@ -21,7 +21,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/undo"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -32,8 +32,8 @@ import (
 // several facilities; use its fields for all others. It is safe for concurrent use.
 type Client struct {
 	Links    *netdev.Links
-	Routes   *route.Resolver
-	Delivery *route.Delivery
+	Routes   *routetable.Resolver
+	Delivery *routetable.Delivery
 	Guard    *Guard
 	Syncer   *ipvs.Syncer
 
@@ -61,8 +61,8 @@ func New(opts netns.Options) (*Client, error) {
 	c.sysctls = sysctl.Tree{Root: ns.Sysctls, Record: undo.New(ns.StateDir, undo.Director)}
 	c.table = ipvs.NewTable(ns, c.sysctls)
 	c.Links = netdev.New(ns, c.index.hasVIP)
-	c.Routes = route.NewResolver(ns, c.Links)
-	c.Delivery = route.NewDelivery(ns, c.Links)
+	c.Routes = routetable.NewResolver(ns, c.Links)
+	c.Delivery = routetable.NewDelivery(ns, c.Links)
 	c.Guard = &Guard{
 		nft:   guard.Guard{NetNS: ns.FD(), Timeout: ns.Timeout, Marks: c.table.Marks()},
 		links: c.Links, table: c.table, index: c.index,

@@ -13,7 +13,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
@@ -40,7 +40,7 @@ type Facts struct {
 	// Gateways are the next hops of the node's routes.
 	Gateways []netip.Addr
 	// DefaultRoutes are the default routes of the main table: IPv4 first, then by metric.
-	DefaultRoutes []route.Reach
+	DefaultRoutes []routetable.Reach
 	// Links is netstate.Node.Links of the last Prepare, by this process or an earlier one.
 	Links []string
 	// KubeProxyIPVS is true if kube-proxy runs or ran in ipvs mode, in which it deletes all unknown

@@ -13,7 +13,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 )
 
 // TestMain loads the scheduler and tunnel modules first. Some of them register with every network
@@ -43,7 +43,7 @@ func loadModules() (err error) {
 	if err := errors.Join(err, client.Close()); err != nil {
 		return err
 	}
-	tunnels, err := route.NewTunnelEnd(netns.Options{StateDir: dir, Timeout: timeout})
+	tunnels, err := routetable.NewTunnelEnd(netns.Options{StateDir: dir, Timeout: timeout})
 	if err != nil {
 		return err
 	}

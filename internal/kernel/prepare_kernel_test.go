@@ -24,7 +24,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -406,7 +406,7 @@ func TestFacts(t *testing.T) {
 			netip.MustParsePrefix("::1/128"), netip.MustParsePrefix("2001:db8::2/64"),
 		},
 		Gateways:      []netip.Addr{netip.MustParseAddr("192.0.2.1")},
-		DefaultRoutes: []route.Reach{{Link: "eth0", Gateway: netip.MustParseAddr("192.0.2.1")}},
+		DefaultRoutes: []routetable.Reach{{Link: "eth0", Gateway: netip.MustParseAddr("192.0.2.1")}},
 		KubeProxyIPVS: true,
 	}
 	if !facts.Schedulers["twos"] {

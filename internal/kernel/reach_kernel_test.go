@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -16,7 +16,7 @@ func TestReachOfAVIP(t *testing.T) {
 	l := newLab(t)
 	l.program(guarded, web4)
 	got, err := l.kernel.Routes.Reach(t.Context(), netip.MustParseAddr(vip4))
-	if want := (route.Reach{Link: netstate.DummyLink, Local: true}); err != nil || got != want && got != (route.Reach{Link: "lo", Local: true}) {
+	if want := (routetable.Reach{Link: netstate.DummyLink, Local: true}); err != nil || got != want && got != (routetable.Reach{Link: "lo", Local: true}) {
 		t.Errorf("Reach() = %+v, %v, want %+v", got, err, want)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
@@ -24,7 +24,7 @@ import (
 type twoUplinks struct {
 	client, node *netlab.NS
 	hop          *lasthop.LastHop
-	replies      *route.Replies
+	replies      *routetable.Replies
 }
 
 // The node's addresses on the management network.
@@ -68,7 +68,7 @@ func newTwoUplinks(t *testing.T) *twoUplinks {
 	for _, vip := range []string{vip4, vip6} {
 		router.Neighbor("eth0", vip, director.MAC("eth0"))
 	}
-	replies, err := route.NewReplies(netns.Options{NetNS: n.node.Path(), StateDir: t.TempDir(), Timeout: timeout})
+	replies, err := routetable.NewReplies(netns.Options{NetNS: n.node.Path(), StateDir: t.TempDir(), Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
@@ -24,7 +24,7 @@ import (
 type remote struct {
 	client, director, router, node, pod *netlab.NS
 	hop                                 *lasthop.LastHop
-	tunnels                             *route.TunnelEnd
+	tunnels                             *routetable.TunnelEnd
 	// far is the node's network, and stateDir holds its tunnel record.
 	far      *netlab.Network
 	stateDir string
@@ -95,7 +95,7 @@ func newRemote(t *testing.T) *remote {
 		host.Neighbor("eth0", vip6, r.director.MAC("eth0"))
 	}
 
-	tunnels, err := route.NewTunnelEnd(netns.Options{NetNS: r.node.Path(), StateDir: r.stateDir, Timeout: timeout})
+	tunnels, err := routetable.NewTunnelEnd(netns.Options{NetNS: r.node.Path(), StateDir: r.stateDir, Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 )
 
 // The addresses of a host on the node's network that is not a director.
@@ -116,7 +116,7 @@ func TestAnUpgradedAgentFiltersTheDevicesOfItsPredecessor(t *testing.T) {
 	flush(t, conn)
 	wantThroughTunnels(t, host, true, true)
 
-	upgraded, err := route.NewTunnelEnd(netns.Options{NetNS: r.node.Path(), StateDir: r.stateDir, Timeout: timeout})
+	upgraded, err := routetable.NewTunnelEnd(netns.Options{NetNS: r.node.Path(), StateDir: r.stateDir, Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
@@ -67,7 +67,7 @@ func TestANodeReportsAMissingRequiredModule(t *testing.T) {
 func TestIPv4TunnelsOpenWithoutTheModuleForIPv6(t *testing.T) {
 	block(t, "ip6_tunnel")
 	node := netlab.NewNetwork(t).Host("192.0.2.31/24", "2001:db8::31/64")
-	tunnels, err := route.NewTunnelEnd(netns.Options{NetNS: node.Path(), StateDir: t.TempDir(), Timeout: timeout})
+	tunnels, err := routetable.NewTunnelEnd(netns.Options{NetNS: node.Path(), StateDir: t.TempDir(), Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}

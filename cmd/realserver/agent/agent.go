@@ -24,7 +24,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/flowcache/reconciler"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/nodeaddresses"
@@ -86,12 +86,12 @@ func run(ctx context.Context, o options, stderr io.Writer) error {
 		return err
 	}
 	defer func() { _ = runtime.Close() }()
-	tunnels, err := route.NewTunnelEnd(netns.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
+	tunnels, err := routetable.NewTunnelEnd(netns.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
 	if err != nil {
 		return err
 	}
 	defer func() { _ = tunnels.Close() }()
-	replies, err := route.NewReplies(netns.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
+	replies, err := routetable.NewReplies(netns.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
 	if err != nil {
 		return err
 	}

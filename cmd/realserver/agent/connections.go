@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
@@ -25,7 +25,9 @@ func (c connections) Tracked() (entries, capacity int, err error) {
 }
 
 // TracksReplies reports whether conntrack sees the replies of a pod on the directors' network.
-func (c connections) TracksReplies(pod netip.Addr) bool { return route.TracksReplies(c.sysctls, pod) }
+func (c connections) TracksReplies(pod netip.Addr) bool {
+	return routetable.TracksReplies(c.sysctls, pod)
+}
 
 // Diverted returns the ports for which local clients still have flows from a diversion.
 func (c connections) Diverted() []netstate.ServiceKey { return c.Flows().Diverted() }

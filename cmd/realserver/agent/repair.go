@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
@@ -20,8 +20,8 @@ import (
 // program undoes them. A reconcile would be too late, because it may be waiting for the API server.
 type repairer struct {
 	hop     *lasthop.LastHop
-	tunnels *route.TunnelEnd
-	replies *route.Replies
+	tunnels *routetable.TunnelEnd
+	replies *routetable.Replies
 	meter   *podtraffic.Meter
 	repairs *ctrlmanager.Repairs
 	// retry requests a reconcile.
@@ -89,7 +89,7 @@ func affectsCounters(c drift.Change) bool {
 }
 
 func concernsAgent(c drift.Change) bool {
-	return affectsRules(c) || affectsCounters(c) || route.AffectsTunnels(c) || route.AffectsReplies(c)
+	return affectsRules(c) || affectsCounters(c) || routetable.AffectsTunnels(c) || routetable.AffectsReplies(c)
 }
 
 func (r *repairer) run(ctx context.Context) {
@@ -108,7 +108,7 @@ func (r *repairer) repair(ctx context.Context, batch []drift.Change) error {
 		return nil
 	}
 	var tunnelErr, rulesErr, repliesErr error
-	if len(r.vips) > 0 && r.reportAll(batch, route.AffectsTunnels) {
+	if len(r.vips) > 0 && r.reportAll(batch, routetable.AffectsTunnels) {
 		r.tunnels.ReportSettings(r.repairs.Report)
 		_, tunnelErr = r.tunnels.Prepare(ctx, r.vips, r.directors)
 		r.tunnels.ReportSettings(nil)
@@ -117,7 +117,7 @@ func (r *repairer) repair(ctx context.Context, batch []drift.Change) error {
 		r.hop.Invalidate()
 		rulesErr = r.hop.Set(ctx, r.rules)
 	}
-	if len(r.rules.Returning) > 0 && r.reportAll(batch, route.AffectsReplies) || slices.Contains(batch, drift.Change{Kind: drift.Setting}) {
+	if len(r.rules.Returning) > 0 && r.reportAll(batch, routetable.AffectsReplies) || slices.Contains(batch, drift.Change{Kind: drift.Setting}) {
 		r.replies.ReportSettings(r.repairs.Report)
 		_, repliesErr = r.replies.Prepare(ctx, r.networks)
 		r.replies.ReportSettings(nil)

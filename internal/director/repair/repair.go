@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/failstatic"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
@@ -47,7 +47,7 @@ type Node interface {
 	AnsweredARP() bool
 }
 
-// Delivery has the methods of route.Delivery.
+// Delivery has the methods of routetable.Delivery.
 type Delivery interface {
 	Repair(context.Context) error
 	Needs(drift.Change) bool
@@ -71,7 +71,7 @@ type Repairer struct {
 
 // Concerns is the filter for drift.Watch.
 func Concerns(c drift.Change) bool {
-	return c.Kind == drift.Setting || affectsNode(c) || route.AffectsDelivery(c) || mayAffectVIP(c)
+	return c.Kind == drift.Setting || affectsNode(c) || routetable.AffectsDelivery(c) || mayAffectVIP(c)
 }
 
 func affectsNode(c drift.Change) bool {
@@ -116,7 +116,7 @@ func (r *Repairer) handle(ctx context.Context, batch []drift.Change) (err error)
 		return nil // The director is removing its own state.
 	}
 	for _, c := range batch {
-		if affectsNode(c) || route.AffectsDelivery(c) && c.Removed && r.Delivery.Needs(c) {
+		if affectsNode(c) || routetable.AffectsDelivery(c) && c.Removed && r.Delivery.Needs(c) {
 			r.Report(c.String())
 		}
 	}
@@ -135,7 +135,7 @@ func (r *Repairer) handle(ctx context.Context, batch []drift.Change) (err error)
 			r.Director.RepairVIP(c.Prefix.Addr())
 		}
 	}
-	if slices.ContainsFunc(batch, route.AffectsDelivery) {
+	if slices.ContainsFunc(batch, routetable.AffectsDelivery) {
 		err = errors.Join(err, r.Delivery.Repair(ctx))
 	}
 	if slices.Contains(batch, drift.Change{Kind: drift.Setting}) {

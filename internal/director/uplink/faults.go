@@ -7,7 +7,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -36,7 +36,7 @@ func Faults(view *state.View, others []peers.Peer, silence func(link string) sta
 }
 
 // FamilyFaults returns a fault for each address family in which the kernel refuses a route to a node.
-func FamilyFaults(refusals []route.Refusal) (faults []state.Fault) {
+func FamilyFaults(refusals []routetable.Refusal) (faults []state.Fault) {
 	for _, refusal := range refusals {
 		faults = append(faults, state.Fault{
 			Network: netip.PrefixFrom(refusal.Node, 0).Masked(), Kind: state.Down,

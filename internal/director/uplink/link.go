@@ -16,7 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
@@ -31,7 +31,7 @@ type LinkKernel interface {
 	// WatchLink sends the state of an interface immediately and after each change.
 	WatchLink(context.Context, string) (<-chan netdev.Link, error)
 	// Reach looks up the route to an address.
-	Reach(context.Context, netip.Addr) (route.Reach, error)
+	Reach(context.Context, netip.Addr) (routetable.Reach, error)
 	// SourceTo returns the source address for a destination, or the zero Addr.
 	SourceTo(netip.Addr) netip.Addr
 	Facts(context.Context) (kernel.Facts, error)
@@ -85,7 +85,7 @@ func besideUnnumbered(ctx context.Context, k LinkKernel, pool state.Pool) string
 
 // toward returns the interface that leads to a peer, or to the default gateway for the zero Addr.
 func toward(ctx context.Context, k LinkKernel, peer netip.Addr) (_ string, err error) {
-	var reach route.Reach
+	var reach routetable.Reach
 	var facts kernel.Facts
 	if peer.IsValid() {
 		reach, err = k.Reach(ctx, peer)

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
@@ -31,7 +31,7 @@ const (
 // RouteKernel reads the routing table.
 type RouteKernel interface {
 	// Reach looks up the route to an address.
-	Reach(context.Context, netip.Addr) (route.Reach, error)
+	Reach(context.Context, netip.Addr) (routetable.Reach, error)
 	// WatchRoutes sends a value after each change that may affect a lookup.
 	WatchRoutes(context.Context) (<-chan struct{}, error)
 }

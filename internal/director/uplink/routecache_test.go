@@ -11,28 +11,28 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
 // router is a RouteKernel whose routes can change.
 type router struct {
 	mu      sync.Mutex
-	routes  map[netip.Addr]route.Reach
+	routes  map[netip.Addr]routetable.Reach
 	broken  error
 	stuck   bool
 	lookups int
 	watches []chan struct{}
 }
 
-func (r *router) Reach(ctx context.Context, addr netip.Addr) (route.Reach, error) {
+func (r *router) Reach(ctx context.Context, addr netip.Addr) (routetable.Reach, error) {
 	r.mu.Lock()
 	r.lookups++
 	reach, broken, stuck := r.routes[addr], r.broken, r.stuck
 	r.mu.Unlock()
 	if stuck {
 		<-ctx.Done()
-		return route.Reach{}, ctx.Err()
+		return routetable.Reach{}, ctx.Err()
 	}
 	return reach, broken
 }
@@ -46,7 +46,7 @@ func (r *router) WatchRoutes(context.Context) (<-chan struct{}, error) {
 }
 
 // set changes a route and notifies the watch.
-func (r *router) set(addr netip.Addr, reach route.Reach) {
+func (r *router) set(addr netip.Addr, reach routetable.Reach) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.routes[addr] = reach
@@ -62,7 +62,7 @@ func (r *router) lookupCount() int {
 // startCache runs a RouteCache. The returned function counts the calls of its callback.
 func startCache(t *testing.T) (*router, *RouteCache, func() int) {
 	t.Helper()
-	r := &router{routes: map[netip.Addr]route.Reach{}}
+	r := &router{routes: map[netip.Addr]routetable.Reach{}}
 	var mu sync.Mutex
 	callbacks := 0
 	cache := NewRouteCache(r, func() { mu.Lock(); defer mu.Unlock(); callbacks++ }, slog.New(slog.DiscardHandler))
@@ -76,8 +76,8 @@ func startCache(t *testing.T) (*router, *RouteCache, func() int) {
 
 var (
 	podAddr, farAddr = netip.MustParseAddr("10.244.0.5"), netip.MustParseAddr("10.1.2.3")
-	byVeth           = route.Reach{Link: "veth-pod"}
-	byGateway        = route.Reach{Link: "eth0", Gateway: netip.MustParseAddr("192.168.11.1")}
+	byVeth           = routetable.Reach{Link: "veth-pod"}
+	byGateway        = routetable.Reach{Link: "eth0", Gateway: netip.MustParseAddr("192.168.11.1")}
 )
 
 func TestRouteIsCachedUntilItChanges(t *testing.T) {
@@ -114,7 +114,7 @@ func TestNewWatchCatchesMissedChanges(t *testing.T) {
 		cache.Lookup(podAddr)
 		r.mu.Lock()
 		close(r.watches[0])
-		r.routes[podAddr] = route.Reach{}
+		r.routes[podAddr] = routetable.Reach{}
 		r.mu.Unlock()
 		statetest.Advance(2 * time.Second)
 		if got, ok := cache.Lookup(podAddr); !ok || got != (plan.Reach{}) || callbacks() != 1 {

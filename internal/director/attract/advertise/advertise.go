@@ -1,6 +1,6 @@
 // Package advertise decides which VIPs to advertise: those that are programmed in the kernel and
 // belong to a group that this director leads. Table tracks both conditions and drives the
-// Advertiser of each interface. Package routes does the same for BGP.
+// Advertiser of each interface. Package bgproutes does the same for BGP.
 package advertise
 
 import (

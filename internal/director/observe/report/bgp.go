@@ -6,7 +6,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
-	"github.com/lvs-operator/lvs-operator/internal/director/attract/routes"
+	"github.com/lvs-operator/lvs-operator/internal/director/attract/bgproutes"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 )
 
@@ -14,7 +14,7 @@ import (
 var BGPFamilies = map[v1alpha1.BGPFamily]bgp.Families{v1alpha1.BGPFamilyIPv4: bgp.IPv4, v1alpha1.BGPFamilyIPv6: bgp.IPv6}
 
 // Routing converts the state of BGP, or returns nil if the pool does not use it.
-func Routing(s *routes.Status, differing []netip.Addr) *conditions.Routing {
+func Routing(s *bgproutes.Status, differing []netip.Addr) *conditions.Routing {
 	if !s.Enabled {
 		return nil
 	}
@@ -47,7 +47,7 @@ func Routing(s *routes.Status, differing []netip.Addr) *conditions.Routing {
 
 // Unreachable returns why clients cannot reach a VIP through this director, with a message that follows the
 // director's name. rack is plan.Desired.RackNetwork.
-func Unreachable(view *state.View, s *routes.Status, vip netip.Addr, rack netip.Prefix) conditions.Failure {
+func Unreachable(view *state.View, s *bgproutes.Status, vip netip.Addr, rack netip.Prefix) conditions.Failure {
 	policy := view.Pool.BGP.RangeOf(vip)
 	needsRoute := view.Routed(vip) || policy.NoL2
 	needsLink := view.Pool.BGP.HasRacks() && (policy.NoBGP || rack.IsValid() && !policy.NoL2)

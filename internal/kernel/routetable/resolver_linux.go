@@ -1,6 +1,6 @@
-// Package route reads and changes the routing of a network namespace. Directors use Resolver to
+// Package routetable reads and changes the routing of a network namespace. Directors use Resolver to
 // find real servers, and Delivery to reach the nodes of pods. Node agents use TunnelEnd and Replies.
-package route
+package routetable
 
 import (
 	"context"

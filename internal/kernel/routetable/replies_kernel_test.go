@@ -1,6 +1,6 @@
 //go:build kernel
 
-package route_test
+package routetable_test
 
 import (
 	"slices"
@@ -12,7 +12,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 )
 
 func TestOnlyOurRulesWithTheReplyMarkAreDeleted(t *testing.T) {
@@ -36,7 +36,7 @@ func TestOnlyOurRulesWithTheReplyMarkAreDeleted(t *testing.T) {
 		add(family, 200, unix.RT_TABLE_MAIN, 0, unix.RTPROT_STATIC)
 		add(family, 7957, 300, -1, unix.RTPROT_STATIC)
 	}
-	replies, err := route.NewReplies(netns.Options{NetNS: ns.Path(), StateDir: t.TempDir(), Timeout: time.Minute})
+	replies, err := routetable.NewReplies(netns.Options{NetNS: ns.Path(), StateDir: t.TempDir(), Timeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}

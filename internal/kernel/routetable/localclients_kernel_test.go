@@ -1,6 +1,6 @@
 //go:build kernel
 
-package route
+package routetable
 
 import (
 	"errors"

@@ -1,6 +1,6 @@
 //go:build kernel
 
-package route_test
+package routetable_test
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 )
 
 const (
@@ -27,14 +27,14 @@ const (
 	pod6      = "fd00::5"
 )
 
-func open(t *testing.T, host *netlab.NS) *route.Resolver {
+func open(t *testing.T, host *netlab.NS) *routetable.Resolver {
 	t.Helper()
 	ns, err := netns.Open(netns.Options{NetNS: host.Path(), StateDir: t.TempDir(), Timeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = ns.Close() })
-	return route.NewResolver(ns, netdev.New(ns, func(netip.Addr) bool { return false }))
+	return routetable.NewResolver(ns, netdev.New(ns, func(netip.Addr) bool { return false }))
 }
 
 // routedNamespace returns a namespace with every kind of route.
@@ -73,7 +73,7 @@ func routedNamespace(t *testing.T) *netlab.NS {
 func TestReach(t *testing.T) {
 	ns := routedNamespace(t)
 	client := open(t, ns)
-	for addr, want := range map[string]route.Reach{
+	for addr, want := range map[string]routetable.Reach{
 		"192.0.2.77":      {Link: "eth0"},
 		"2001:db8::77":    {Link: "eth0"},
 		pod4:              {Link: "veth-pod"},

@@ -1,6 +1,6 @@
-// Package routes advertises a director's VIPs by BGP. selection.go decides which VIPs get a route, and
+// Package bgproutes advertises a director's VIPs by BGP. selection.go decides which VIPs get a route, and
 // metric.go which director routers prefer. Start with Advertiser.sync.
-package routes
+package bgproutes
 
 import (
 	"context"
