@@ -19,7 +19,11 @@ import (
 	"golang.org/x/sync/errgroup"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
-	controller "github.com/lvs-operator/lvs-operator/controllers/realserver"
+	controller "github.com/lvs-operator/lvs-operator/controllers/agent"
+	"github.com/lvs-operator/lvs-operator/internal/agent/podnetns"
+	"github.com/lvs-operator/lvs-operator/internal/agent/pods"
+	"github.com/lvs-operator/lvs-operator/internal/agent/podstate"
+	"github.com/lvs-operator/lvs-operator/internal/agent/podtraffic"
 	"github.com/lvs-operator/lvs-operator/internal/flowcache/hits"
 	"github.com/lvs-operator/lvs-operator/internal/flowcache/reconciler"
 	"github.com/lvs-operator/lvs-operator/internal/health"
@@ -34,10 +38,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
-	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
-	"github.com/lvs-operator/lvs-operator/internal/realserver/pods"
-	"github.com/lvs-operator/lvs-operator/internal/realserver/podstate"
-	"github.com/lvs-operator/lvs-operator/internal/realserver/podtraffic"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry/capture"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry/export"
 )

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	controller "github.com/lvs-operator/lvs-operator/controllers/realserver"
-	"github.com/lvs-operator/lvs-operator/internal/realserver/podstate"
+	controller "github.com/lvs-operator/lvs-operator/controllers/agent"
+	"github.com/lvs-operator/lvs-operator/internal/agent/podstate"
 )
 
 func TestUsageErrorIsOneLine(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	controller "github.com/lvs-operator/lvs-operator/controllers/realserver"
+	controller "github.com/lvs-operator/lvs-operator/controllers/agent"
 	"github.com/lvs-operator/lvs-operator/internal/nodeaddresses"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"

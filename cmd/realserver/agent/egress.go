@@ -7,11 +7,11 @@ import (
 	"github.com/vishvananda/netlink"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
+	"github.com/lvs-operator/lvs-operator/internal/agent/podegress"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop/flows"
 	"github.com/lvs-operator/lvs-operator/internal/plan/egress"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
-	"github.com/lvs-operator/lvs-operator/internal/realserver/podegress"
 )
 
 // calicoBPFLink exists only with Calico's eBPF data plane.

@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 
-	controller "github.com/lvs-operator/lvs-operator/controllers/realserver"
+	controller "github.com/lvs-operator/lvs-operator/controllers/agent"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"

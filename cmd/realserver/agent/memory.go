@@ -7,8 +7,8 @@ import (
 
 	"github.com/cilium/ebpf"
 
+	"github.com/lvs-operator/lvs-operator/internal/agent/podtraffic"
 	"github.com/lvs-operator/lvs-operator/internal/flowcache"
-	"github.com/lvs-operator/lvs-operator/internal/realserver/podtraffic"
 )
 
 // reserveKernelMemory lowers GOMEMLIMIT, which is the container's limit, by what the kernel charges to the container.

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/lvs-operator/lvs-operator/internal/agent/podtraffic"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
-	"github.com/lvs-operator/lvs-operator/internal/realserver/podtraffic"
 )
 
 // repairer passes the controller's requests to the kernel, and repeats the last ones when another

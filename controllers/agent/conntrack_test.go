@@ -1,0 +1,63 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+// fakeConnections returns fixed counters.
+type fakeConnections struct {
+	forwarded, answered uint64
+	entries             int
+	err                 error
+}
+
+func (c *fakeConnections) Traffic(context.Context) (forwarded, answered uint64, err error) {
+	return c.forwarded, c.answered, c.err
+}
+
+func (c *fakeConnections) Tracked() (entries, capacity int, err error) { return c.entries, 1000, c.err }
+
+func (*fakeConnections) TracksReplies(netip.Addr) bool { return false }
+
+func (*fakeConnections) Diverted() []netstate.ServiceKey { return nil }
+
+func TestConnectionsTrackedCondition(t *testing.T) {
+	f, _ := routedFixture(t, pod("web", "web"))
+	kernel := &fakeConnections{}
+	f.controller.Forwarder.Connections = kernel
+	for _, step := range []struct {
+		name                string
+		forwarded, answered uint64
+		entries             int
+		err                 error
+		want                string
+	}{
+		{name: "no connections", want: v1alpha1.ReasonConnectionsTracked},
+		{name: "all are answered", forwarded: 100, answered: 100, want: v1alpha1.ReasonConnectionsTracked},
+		{name: "new connections are pending", forwarded: 150, answered: 100, want: v1alpha1.ReasonConnectionsTracked},
+		{name: "they stay unanswered", forwarded: 150, answered: 100, want: v1alpha1.ReasonAnswersLost},
+		{name: "the counters are unreadable", err: errors.New("no answer"), want: v1alpha1.ReasonAnswersLost},
+		{name: "one is answered", forwarded: 180, answered: 101, want: v1alpha1.ReasonConnectionsTracked},
+		{name: "the table is recreated", forwarded: 5, want: v1alpha1.ReasonConnectionsTracked},
+		{name: "a few are unanswered", forwarded: 5, want: v1alpha1.ReasonConnectionsTracked},
+		{name: "many are unanswered", forwarded: 20, want: v1alpha1.ReasonAnswersLost},
+		{name: "conntrack is nearly full", forwarded: 21, answered: 1, entries: 800, want: v1alpha1.ReasonTrackingTableFull},
+		{name: "conntrack has room again", forwarded: 21, answered: 1, entries: 799, want: v1alpha1.ReasonConnectionsTracked},
+	} {
+		kernel.forwarded, kernel.answered, kernel.entries, kernel.err = step.forwarded, step.answered, step.entries, step.err
+		f.reconcileAfter(time.Minute)
+		condition := meta.FindStatusCondition(f.node().Status.Conditions, v1alpha1.ConditionConnectionsTracked)
+		if condition == nil || condition.Reason != step.want {
+			t.Errorf("%s: %v, want %s", step.name, condition, step.want)
+		}
+	}
+}

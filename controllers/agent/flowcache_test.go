@@ -1,0 +1,36 @@
+package agent
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
+)
+
+func TestWhichServicesAreCached(t *testing.T) {
+	for patch, want := range map[string][]bool{
+		`{}`:                                {true},
+		`{"spec":{"flowCache":"Disabled"}}`: {false},
+		`{"spec":{"forwardingMethod":"ClusterProxy"}}`: nil,
+		`{"spec":{"directorPoolName":"other"}}`:        nil,
+		`{"status":{"conditions":null}}`:               nil,
+	} {
+		vs := spectest.NewServer("shop", "web", 0).WithPort(80, v1alpha1.ProtocolTCP).Object()
+		vs.Spec.DirectorPoolName = "default"
+		vs.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionAccepted, Status: metav1.ConditionTrue}}
+		if err := json.Unmarshal([]byte(patch), &vs); err != nil {
+			t.Fatal(err)
+		}
+		own := v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: "lb-1"}, Spec: v1alpha1.DirectorSpec{DirectorPoolName: "default"}}
+		in := &inputs{node: own.Name, clusterInputs: clusterInputs{directors: []v1alpha1.Director{own}, servers: []v1alpha1.VirtualServer{vs}}}
+		if got := slices.Collect(maps.Values(desiredFlowCache(in, nodeplan.Plan{}).Services)); !slices.Equal(got, want) {
+			t.Errorf("%s: got %v, want %v", patch, got, want)
+		}
+	}
+}
