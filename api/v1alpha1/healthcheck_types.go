@@ -184,3 +184,14 @@ const (
 	InitialStateDown InitialState = "Down"
 	InitialStateUp   InitialState = "Up"
 )
+
+// PassiveDetection enables or disables passive failure detection.
+//
+// +kubebuilder:validation:Enum=Enabled;Disabled
+type PassiveDetection string
+
+// Values of PassiveDetection.
+const (
+	PassiveDetectionEnabled  PassiveDetection = "Enabled"
+	PassiveDetectionDisabled PassiveDetection = "Disabled"
+)

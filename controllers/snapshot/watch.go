@@ -3,6 +3,7 @@ package snapshot
 import (
 	"context"
 	"fmt"
+	"reflect"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -17,6 +18,8 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
+
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 )
 
 // ForManager returns the Cluster that a manager's controllers share. VirtualServers and workloads
@@ -129,4 +132,17 @@ func changeHandler[T any](changed func(before, after *T)) toolscache.ResourceEve
 			}
 		},
 	}
+}
+
+// SpecChanged replaces predicate.GenerationChangedPredicate for objects with a field Spec. A generation can repeat with
+// another spec, if etcd is restored or the object is recreated while a watch is interrupted.
+func SpecChanged() predicate.Predicate {
+	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool { return !sameSpec(e.ObjectOld, e.ObjectNew) }}
+}
+
+func sameSpec(a, b client.Object) bool {
+	specOf := func(object client.Object) any {
+		return reflect.ValueOf(object).Elem().FieldByName("Spec").Addr().Interface()
+	}
+	return a.GetUID() == b.GetUID() && a.GetGeneration() == b.GetGeneration() && reflect.DeepEqual(specOf(a), specOf(b))
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
+
+	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
 // nodeCheckName is not a valid name in the API, so it cannot collide with a user's check.
@@ -120,4 +122,26 @@ func plannedServer(in Outcome, address Address, key netstate.DestinationKey) tel
 		}
 	}
 	return server
+}
+
+// ignoredTargetPort names the hosts of a spec on which its targetPort has no effect, or returns "". Such a spec
+// is valid, because the targetPort still applies to pods and nodes.
+func ignoredTargetPort(spec *v1alpha1.VirtualServerSpec) string {
+	remaps := slices.ContainsFunc(spec.Ports, func(p v1alpha1.Port) bool {
+		return p.TargetPort != intstr.IntOrString{} && p.TargetPort != intstr.FromInt32(p.Port)
+	})
+	var hosts string
+	switch {
+	case !remaps, spec.ForwardingMethod == v1alpha1.ForwardingMethodNAT:
+		return ""
+	case len(spec.RealServers) > 0 && spec.SorryServer != nil:
+		hosts = "realServers and sorryServer"
+	case len(spec.RealServers) > 0:
+		hosts = "realServers"
+	case spec.SorryServer != nil:
+		hosts = "sorryServer"
+	default:
+		return ""
+	}
+	return "targetPort has no effect on " + hosts + ": without forwardingMethod NAT, a host must listen on the port that clients connect to"
 }

@@ -61,3 +61,6 @@ const DeliveryProbePort = 7960
 // node's own address. A node with rules replies "no route", and any other node with a reset. It is
 // below the values to which routers clamp the MSS.
 const RemoteProbeMSS = 796
+
+// TunnelLink6 is the interface on which tunneled IPv6 packets arrive on a node.
+const TunnelLink6 = "ip6tnl0"

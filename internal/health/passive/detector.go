@@ -24,6 +24,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+
+	"github.com/prometheus/client_golang/prometheus"
 )
 
 const (
@@ -260,4 +262,15 @@ func (d *Detector) confirm(service ejection.Service, server, control ejection.Se
 		d.cfg.Log.Warn("Ejected a real server whose new connections fail", "server", server.Key.String(), "probe", cause)
 		d.cfg.Changed(server.Key, cause)
 	}
+}
+
+// Register adds the Detector's metrics, whose names start with a prefix such as "lvs_director".
+func (d *Detector) Register(registry prometheus.Registerer, prefix string) {
+	registry.MustRegister(
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Namespace: prefix, Name: "ejected_servers", Help: "Real servers that passive failure detection has taken out of service, counted once per port.",
+		}, func() float64 { return float64(len(d.list())) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Namespace: prefix, Name: "ejections_total", Help: "Times that passive failure detection has taken a real server out of service.",
+		}, func() float64 { return float64(d.total.Load()) }))
 }

@@ -125,3 +125,25 @@ var protocols = map[v1alpha1.Protocol]netstate.Protocol{
 func GrantedRange(p v1alpha1.GrantedPort) netstate.PortRange {
 	return netstate.PortRange{Protocol: protocols[p.Protocol], First: uint16(p.Port), Last: uint16(max(p.Port, p.EndPort))}
 }
+
+// ForService reports whether the manager created the VirtualServer for its Service.
+func (vs *VirtualServer) ForService() bool {
+	return vs.Holder.Name != "" && vs.Holder.Name == vs.Selection.Service
+}
+
+// reservePortNames keeps each port from falling back to an EndpointSlice port that belongs to
+// another port of the Service. A pod that lacks a named targetPort must not get that port's
+// connections on a different port.
+func (vs *VirtualServer) reservePortNames() {
+	names := make(map[string]struct{}, len(vs.Ports))
+	for i := range vs.Ports {
+		names[vs.Ports[i].Name] = struct{}{}
+		vs.Ports[i].reserved = names
+	}
+}
+
+// MayUse reports whether the EndpointSlice port with this protocol and name can be the target of p.
+func (p Port) MayUse(protocol netstate.Protocol, name string) bool {
+	_, reserved := p.reserved[name]
+	return protocol == p.Protocol && (name == p.Name || !reserved)
+}
