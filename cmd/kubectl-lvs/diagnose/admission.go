@@ -36,19 +36,19 @@ func (e *evidence) remedy(f finding) finding {
 	case v1alpha1.ReasonNoDirectorPool:
 		return fix("Create that pool, or recreate the VirtualServer for one of these", "kubectl get directorpools.lvs-operator.io")
 	case v1alpha1.ReasonAddressNotAllowed, v1alpha1.ReasonRealServerNotAllowed:
-		return suggestGrant(e, f)
+		return e.suggestGrant(f)
 	case v1alpha1.ReasonAddressReserved, v1alpha1.ReasonAddressInUse:
-		return changeAddress(e, f)
+		return e.changeAddress(f)
 	case v1alpha1.ReasonAddressClaimed:
 		return f.with("if every address gets this MAC address, a cloud or proxy ARP answers, and no other VIP on this network will work").
 			fix(sectionTwoHosts, "Use another VIP, or remove this one from that host", "ip address flush to %s", e.target.VIP)
 	case v1alpha1.ReasonGuardDisabled:
-		return enableGuard(e, f, sectionNotReady)
+		return e.enableGuard(f, sectionNotReady)
 	case v1alpha1.ReasonIPVSUnavailable:
 		return fix("Load the module on each director's node", "modprobe ip_vs")
 	case v1alpha1.ReasonSchedulerUnavailable:
 		return fix("Load the module ip_vs_"+string(e.vs.Spec.Scheduler)+" on each director's node, or use another scheduler",
-			"%s", changeScheduler(e))
+			"%s", e.changeScheduler())
 	case v1alpha1.ReasonModuleMissing, v1alpha1.ReasonSourceRangesNotEnforced:
 		return fix("Load these modules with modprobe", listMissingModules)
 	case v1alpha1.ReasonKernelError:
@@ -62,11 +62,11 @@ func (e *evidence) remedy(f finding) finding {
 		return fix("Make sure that an agent runs on each real server's node",
 			"kubectl -n %s get pods -l app.kubernetes.io/component=realserver -o wide", e.state.Operator)
 	case v1alpha1.ReasonServicePortMismatch:
-		return correctTargetPort(e, f)
+		return e.correctTargetPort(f)
 	case v1alpha1.ReasonNoBGPSession:
-		return routingOf(e).compareWithRouter(f)
+		return e.routing().compareWithRouter(f)
 	case v1alpha1.ReasonNotAdjacent:
-		return notAdjacent(e, f)
+		return e.notAdjacent(f)
 	case v1alpha1.ReasonNoGateway:
 		return changePool(e.state, f, pool, poolChange{
 			section: sectionNAT, action: "Add a free address of the servers' network to", field: "gateways",
@@ -81,7 +81,7 @@ func (e *evidence) remedy(f finding) finding {
 }
 
 // changeAddress edits the Service if that owns the VirtualServer, because the manager would recreate it with the same address.
-func changeAddress(e *evidence, f finding) finding {
+func (e *evidence) changeAddress(f finding) finding {
 	if f.problem.Cause == v1alpha1.ReasonAddressReserved {
 		f = f.with("if the address is a VIP that was left on a node, remove it from that node instead")
 	}
@@ -94,14 +94,14 @@ func changeAddress(e *evidence, f finding) finding {
 }
 
 // changeScheduler edits the Service if that declares the scheduler, because the manager would revert a patch.
-func changeScheduler(e *evidence) string {
+func (e *evidence) changeScheduler() string {
 	if slices.Contains(strings.Split(e.vs.Annotations[v1alpha1.AnnotationDeclaredFields], ","), "scheduler") {
 		return fmt.Sprintf("kubectl -n %s edit service %s", e.vs.Namespace, e.vs.Spec.ServiceName)
 	}
 	return e.kubectl("patch") + ` --type=merge -p '{"spec":{"scheduler":"wrr"}}'`
 }
 
-func suggestGrant(e *evidence, f finding) finding {
+func (e *evidence) suggestGrant(f finding) finding {
 	change := poolChange{section: sectionNotReady, field: "allow"}
 	switch forServer := f.problem.Cause == v1alpha1.ReasonRealServerNotAllowed; {
 	case forServer && selectsNodes(e.vs):

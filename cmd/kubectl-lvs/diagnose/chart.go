@@ -72,7 +72,7 @@ func changePool(state *cluster.State, f finding, name string, change poolChange)
 	}
 }
 
-func enableGuard(e *evidence, f finding, section string) finding {
+func (e *evidence) enableGuard(f finding, section string) finding {
 	return changePool(e.state, f, e.vs.Spec.DirectorPoolName, poolChange{
 		section: section, action: "Set the guard to Enabled with", field: "guard", patch: `--type=merge -p '{"spec":{"guard":"Enabled"}}'`,
 	})

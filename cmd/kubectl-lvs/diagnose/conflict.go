@@ -18,7 +18,7 @@ func (e *evidence) conflict() (finding, bool) {
 	for i := range e.pool {
 		probe := e.probes[directorOn(e.pool[i].Name)]
 		for _, mac := range probe.Responders {
-			switch node, links := ownerOf(e, mac); {
+			switch node, links := e.ownerOf(mac); {
 			case announcesFrom(e.pool, mac):
 			case node == "":
 				return e.foreignResponder(probe, mac), true
@@ -31,7 +31,7 @@ func (e *evidence) conflict() (finding, bool) {
 			}
 		}
 		if status := &e.pool[i].Status; len(e.probes) == 0 && reportsConflict(status, e.target.VIP) {
-			return addressConflict(e, conditionOf(status.Conditions, v1alpha1.ConditionAddressConflict).Message), true
+			return e.addressConflict(conditionOf(status.Conditions, v1alpha1.ConditionAddressConflict).Message), true
 		}
 	}
 	slices.Sort(notes)
@@ -48,7 +48,7 @@ func announcesFrom(pool []v1alpha1.Director, mac string) bool {
 }
 
 // ownerOf returns the director that has a MAC address, or "", and its interfaces with that address.
-func ownerOf(e *evidence, mac string) (node string, links []string) {
+func (e *evidence) ownerOf(mac string) (node string, links []string) {
 	for i := range e.pool {
 		if links := e.probes[directorOn(e.pool[i].Name)].Interfaces[mac]; len(links) > 0 {
 			return e.pool[i].Name, links
@@ -72,10 +72,10 @@ func (e *evidence) foreignResponder(probe telemetry.Probe, mac string) finding {
 		return failure(CauseServerAnswersARP, "the real server %s (%s) answers ARP for the VIP, so clients can bypass the directors", server, mac).
 			fix(sectionTwoHosts, "Suppress ARP for addresses on lo, on "+server.String(), suppressARP)
 	}
-	return addressConflict(e, "the host with the MAC address "+mac+" also answers for the VIP")
+	return e.addressConflict("the host with the MAC address " + mac + " also answers for the VIP")
 }
 
-func addressConflict(e *evidence, observed string) finding {
+func (e *evidence) addressConflict(observed string) finding {
 	f := failure(CauseAddressConflict, "%s", observed)
 	lacksInterfaces := func(d v1alpha1.Director) bool { return len(e.probes[directorOn(d.Name)].Interfaces) == 0 }
 	if e.target.VIP.Is4() && slices.ContainsFunc(e.pool, lacksInterfaces) {

@@ -101,7 +101,7 @@ func diagnosePort(ctx context.Context, api client.Reader, e *evidence, hostPorts
 	path := e.follow()
 	if path.Problem != nil && needsNodeShell(path.Problem) {
 		if node := talosNode(ctx, api, e.pool); node != nil {
-			adaptToTalos(e, node, path.Problem)
+			e.adaptToTalos(node, path.Problem)
 		}
 	}
 	return path
@@ -148,7 +148,7 @@ func gather(ctx context.Context, c Cluster, state *cluster.State, selected []*ev
 		group.Go(func() error {
 			from := slices.DeleteFunc(state.Reporters(*e.vs), func(r cluster.Reporter) bool { return ports.Find(r, e.target) == nil })
 			e.ports = ports
-			e.probes, more[i] = c.Probe(ctx, state, from, e.target, sendersOf(e))
+			e.probes, more[i] = c.Probe(ctx, state, from, e.target, e.senders())
 			// Only the reporters that have responded are requested again.
 			responsive := slices.Collect(maps.Keys(e.probes))
 			e.afterProbes, _ = c.Ports(ctx, state, responsive, e.target.VIP)
@@ -161,10 +161,10 @@ func gather(ctx context.Context, c Cluster, state *cluster.State, selected []*ev
 
 // follow evaluates the steps in the order of a packet's path.
 func (e *evidence) follow() Path {
-	path := Path{Subject: e.port.Name(), AnswersFrom: answersFrom(e)}
+	path := Path{Subject: e.port.Name(), AnswersFrom: e.answersFrom()}
 	omitted := map[string]bool{
 		"routed": !e.usesBGP, "balancing": e.objects.balancing.Status == "",
-		"host port": len(e.objects.hostPorts) == 0, "network": !networkDrops(e),
+		"host port": len(e.objects.hostPorts) == 0, "network": !e.networkDrops(),
 	}
 	for _, step := range []struct {
 		name     string
@@ -174,12 +174,12 @@ func (e *evidence) follow() Path {
 		{"balancing", func() finding { return declaredBalancing(e.objects.balancing) }},
 		{"accepted", e.accepted},
 		{"announced", e.announced},
-		{"routed", routingOf(e).routed},
-		{"host port", func() finding { return capturedByHostPort(e) }},
+		{"routed", e.routing().routed},
+		{"host port", func() finding { return e.capturedByHostPort() }},
 		{"firewall", e.firewall},
 		{"programmed", e.programmed},
 		{"servers", e.servers},
-		{"network", func() finding { return droppedByNetwork(e) }},
+		{"network", func() finding { return e.droppedByNetwork() }},
 		{"VIP on server", e.directServers},
 		{"last hop", e.lastHop},
 		{"return path", e.returnPath},
@@ -189,15 +189,15 @@ func (e *evidence) follow() Path {
 		}
 		f := step.evaluate()
 		if f.status == Failed && slices.Contains([]string{"firewall", "last hop", "return path"}, step.name) {
-			f = f.with(possibleFilters(e)...)
+			f = f.with(e.possibleFilters()...)
 		}
-		path.add(step.name, withoutEditOfChart(e.state, e.vs, withoutLastDrain(e, f)))
+		path.add(step.name, withoutEditOfChart(e.state, e.vs, e.withoutLastDrain(f)))
 		if path.Status == Failed {
 			return path
 		}
 	}
 	// This is last, so that it hides no fault that affects all clients now.
-	if f, filtered := filteredElsewhere(e); filtered {
+	if f, filtered := e.filteredElsewhere(); filtered {
 		path.add("reverse path", f)
 	}
 	return path

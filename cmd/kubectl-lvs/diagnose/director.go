@@ -19,7 +19,7 @@ func (e *evidence) announced() finding {
 	}
 	switch programmed := e.condition(v1alpha1.ConditionProgrammed); {
 	case programmed.Reason == v1alpha1.ReasonDifferentNetwork:
-		return preferRack(e, failure(programmed.Reason, "%s", programmed.Message))
+		return e.preferRack(failure(programmed.Reason, "%s", programmed.Message))
 	case e.active == "" && programmed.Status == metav1.ConditionFalse:
 		return found(Skipped, "a VIP is announced only after it has been programmed")
 	case e.active == "":
@@ -107,7 +107,7 @@ func (e *evidence) seenByStandby() finding {
 		}
 	}
 	switch {
-	case len(blind) > 0 && routingOf(e).policyHidden():
+	case len(blind) > 0 && e.routing().policyHidden():
 		return found(Unknown, "ARP or NDP requests get no reply, but the DirectorPool may announce this range only by BGP")
 	case len(blind) > 0:
 		return failure(CauseNotResolved, "%s should announce the VIP, but ARP or NDP requests from %s get no reply", e.active, strings.Join(blind, ", ")).

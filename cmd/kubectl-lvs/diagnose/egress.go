@@ -31,9 +31,9 @@ func (r *Report) addEgress(ctx context.Context, c Cluster, selected []*evidence,
 		}
 		done[vip] = true
 		path := Path{Subject: "Egress from " + vip.String(), Egress: true}
-		path.add("translated", egressSetUp(e, declared))
+		path.add("translated", e.egressSetUp(declared))
 		if path.Status != Failed {
-			agents := egressAgents(e)
+			agents := e.egressAgents()
 			results, gaps := c.TestEgress(ctx, e.state, agents, vip)
 			r.Gaps = cluster.MergeGaps(r.Gaps, gaps...)
 			path.add("return path", egressReturns(agents, results))
@@ -44,7 +44,7 @@ func (r *Report) addEgress(ctx context.Context, c Cluster, selected []*evidence,
 }
 
 // egressSetUp evaluates the conditions of the Service and of the VirtualServer.
-func egressSetUp(e *evidence, declared metav1.Condition) finding {
+func (e *evidence) egressSetUp(declared metav1.Condition) finding {
 	switch c := e.condition(v1alpha1.ConditionEgressReady); {
 	case declared.Reason == v1alpha1.ReasonInvalid:
 		return failure(declared.Reason, "%s", declared.Message).
@@ -60,7 +60,7 @@ func egressSetUp(e *evidence, declared metav1.Condition) finding {
 }
 
 // egressAgents returns the agents that report selected pods.
-func egressAgents(e *evidence) (agents []cluster.Reporter) {
+func (e *evidence) egressAgents() (agents []cluster.Reporter) {
 	isOurs := func(report v1alpha1.NodeEgress) bool { return report.VirtualServer == e.vs.Namespace+"/"+e.vs.Name }
 	for i := range e.state.RealServerNodes {
 		if node := &e.state.RealServerNodes[i]; slices.ContainsFunc(node.Status.Egress, isOurs) {

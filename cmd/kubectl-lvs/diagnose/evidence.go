@@ -59,7 +59,7 @@ func (e *evidence) choosePort() {
 			e.active = e.pool[i].Name
 		}
 	}
-	dropRemoteProbes(e)
+	e.dropRemoteProbes()
 }
 
 // conditionOf returns the zero Condition if there is none of that type.
@@ -136,7 +136,7 @@ func (e *evidence) through() (reply telemetry.Reply, from string) {
 	for i := range e.pool {
 		node := e.pool[i].Name
 		got := e.probes[directorOn(node)].Through
-		isInconclusive := mayDropOwnProbe(e, &e.pool[i]) || sharesNATNetwork(e, &e.pool[i])
+		isInconclusive := e.mayDropOwnProbe(&e.pool[i]) || e.sharesNATNetwork(&e.pool[i])
 		if got == telemetry.Silent && isInconclusive {
 			continue
 		}
@@ -149,7 +149,7 @@ func (e *evidence) through() (reply telemetry.Reply, from string) {
 
 // answersFrom returns a node whose connection to the VIP has reached a server, or "". Clients' handshakes do not
 // count, because they may precede a fault.
-func answersFrom(e *evidence) string {
+func (e *evidence) answersFrom() string {
 	// A director answers a standby's probe of a marked service itself.
 	if reply, from := e.through(); reply == telemetry.Accepted && !e.port.Marked {
 		return from

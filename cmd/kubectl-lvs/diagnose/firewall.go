@@ -17,42 +17,42 @@ func (e *evidence) firewall() finding {
 	} else if len(ranges) > 0 && !iprange.ParseAll(ranges).Contains(e.client) {
 		return e.clientNotAllowed()
 	}
-	if f, filtered := filteredClients(e); filtered {
+	if f, filtered := e.filteredClients(); filtered {
 		return f
 	}
-	chain, _ := chainFor(e, e.client)
+	chain, _ := e.chainFor(e.client)
 	switch reply, from := e.through(); {
 	case e.clientDropped && drops(chain) && len(e.inService(telemetry.RealServer)) > 0:
 		return e.dropped(chain, fmt.Sprintf("packets from %s reach the director, but do not leave it", e.client))
 	case reply == telemetry.Accepted:
-		return standbyPasses(e, from).with(details...)
-	case failed(reply) && e.port.Announced && serversStatus(e) != Failed && !networkDrops(e):
-		return standbyFails(e, from)
+		return e.standbyPasses(from).with(details...)
+	case failed(reply) && e.port.Announced && e.serversStatus() != Failed && !e.networkDrops():
+		return e.standbyFails(from)
 	default:
-		return firewallRules(e).with(details...)
+		return e.firewallRules().with(details...)
 	}
 }
 
 // serversStatus is the result of the probes behind IPVS. A standby's connection also fails if the selected server is broken.
-func serversStatus(e *evidence) Status {
+func (e *evidence) serversStatus() Status {
 	if e.port.Proxied && e.probes[directorOn(e.active)].Through == telemetry.Accepted {
 		return OK
 	}
-	if _, lost := lostReplies(e); lost || len(e.inService(telemetry.RealServer)) == 0 {
+	if _, lost := e.lostReplies(); lost || len(e.inService(telemetry.RealServer)) == 0 {
 		return Failed
 	}
 	return worse(e.directServers().status, e.lastHop().status)
 }
 
 // standbyPasses evaluates a firewall that admits a standby. It may still drop clients.
-func standbyPasses(e *evidence, from string) finding {
+func (e *evidence) standbyPasses(from string) finding {
 	passes := fmt.Sprintf("a connection from %s passes through %s", from, e.active)
-	chain, evaluated := chainFor(e, e.client)
+	chain, evaluated := e.chainFor(e.client)
 	if !drops(chain) {
 		return found(OK, "%s", passes)
 	}
-	forStandby, standbyEvaluated := chainForStandby(e, from)
-	forNeighbors, _ := chainFor(e, sendersOf(e).Client)
+	forStandby, standbyEvaluated := e.chainForStandby(from)
+	forNeighbors, _ := e.chainFor(e.senders().Client)
 	switch ready := e.condition(v1alpha1.ConditionReady); {
 	case ready.Reason == v1alpha1.ReasonDroppedBeforeIPVS:
 		return e.dropped(chain, passes+", but clients' packets do not")
@@ -71,10 +71,10 @@ func standbyPasses(e *evidence, from string) finding {
 }
 
 // standbyFails evaluates a standby's failed connection that no later step explains.
-func standbyFails(e *evidence, from string) finding {
+func (e *evidence) standbyFails(from string) finding {
 	fails := fmt.Sprintf("a connection from %s through %s fails", from, e.active)
-	chain, _ := chainForStandby(e, from)
-	forClient, evaluated := chainFor(e, e.client)
+	chain, _ := e.chainForStandby(from)
+	forClient, evaluated := e.chainFor(e.client)
 	hops := e.hops()
 	tunnel := slices.IndexFunc(hops, func(h hop) bool { return h.tunneled })
 	switch {
@@ -82,10 +82,10 @@ func standbyFails(e *evidence, from string) finding {
 		return untested(OK, "%s on %s drops the probes of %s, but admits %s", chain.Name, e.active, from, e.client)
 	case drops(chain):
 		return e.dropped(chain, fails)
-	case serversStatus(e) == Unknown, serversIgnore(e, from):
+	case e.serversStatus() == Unknown, e.serversIgnore(from):
 		return found(Unknown, "%s, but the servers may admit only clients", fails)
 	case chain == nil && tunnel >= 0:
-		return silentTunnel(e, &hops[tunnel], fails)
+		return e.silentTunnel(&hops[tunnel], fails)
 	default:
 		return e.dropped(chain, fails+", although the servers accept connections").
 			with("if no rule does, a switch or hypervisor drops the packets or their replies")
@@ -93,11 +93,11 @@ func standbyFails(e *evidence, from string) finding {
 }
 
 // firewallRules evaluates a firewall that no connection has tested.
-func firewallRules(e *evidence) finding {
+func (e *evidence) firewallRules() finding {
 	_, probed := e.probes[directorOn(e.active)]
-	chain, _ := chainFor(e, e.client)
+	chain, _ := e.chainFor(e.client)
 	// Peers' failed probes make a director suspect iptables-legacy, also if the network drops them.
-	suspected := chain != nil && !networkDrops(e)
+	suspected := chain != nil && !e.networkDrops()
 	trustsStatus := !probed || suspected
 	switch ready := e.condition(v1alpha1.ConditionReady); {
 	case ready.Reason == v1alpha1.ReasonDroppedBeforeIPVS && trustsStatus:

@@ -10,9 +10,9 @@ import (
 
 // capturedByHostPort fails if a host port affects the client in question, which by default is outside the cluster.
 // No probe shows that, because the other pod accepts connections too.
-func capturedByHostPort(e *evidence) finding {
+func (e *evidence) capturedByHostPort() finding {
 	conflicts := e.objects.hostPorts
-	i := slices.IndexFunc(conflicts, func(c hostport.Conflict) bool { return affectsClient(e, &c) })
+	i := slices.IndexFunc(conflicts, func(c hostport.Conflict) bool { return e.affectsClient(&c) })
 	if i < 0 {
 		remedy, command := conflicts[0].Remedy()
 		var details []string
@@ -24,13 +24,13 @@ func capturedByHostPort(e *evidence) finding {
 	}
 	f := failure(CauseHostPortConflict, "%s", conflicts[i].String())
 	if conflicts[i].Path == hostport.Unguarded {
-		return enableGuard(e, f, sectionHostPort)
+		return e.enableGuard(f, sectionHostPort)
 	}
 	remedy, command := conflicts[i].Remedy()
 	return f.fix(sectionHostPort, remedy, "%s", command)
 }
 
-func affectsClient(e *evidence, c *hostport.Conflict) bool {
+func (e *evidence) affectsClient(c *hostport.Conflict) bool {
 	forwards := c.Node == e.active || e.usesBGP
 	if forwards && c.Path != hostport.LocalClients {
 		return true

@@ -65,7 +65,7 @@ func (e *evidence) remoteReplies() (finding, bool) {
 		return e.noReply("clients' connections to " + nameOf(&e.port.Servers[i]) + " do not complete their handshakes").with(synScanHint), true
 	}
 	reply, from := e.through()
-	if chain, _ := chainForStandby(e, from); failed(reply) && !drops(chain) {
+	if chain, _ := e.chainForStandby(from); failed(reply) && !drops(chain) {
 		return e.noReply("a connection from " + from + " through " + e.active + " fails"), true
 	}
 	return finding{}, false

@@ -12,37 +12,37 @@ const antiSpoofingHint = "an anti-spoofing filter may keep the director from sen
 
 // networkDrops reports whether the servers answer the packets that the active director sends from its own
 // address, but not those that it forwards. They differ only in the source address.
-func networkDrops(e *evidence) bool {
+func (e *evidence) networkDrops() bool {
 	reply, from := e.through()
 	if reply != telemetry.Silent || !e.port.Announced || e.port.Marked {
 		return false
 	}
-	chain, _ := chainForStandby(e, from)
+	chain, _ := e.chainForStandby(from)
 	reachesServer := slices.ContainsFunc(e.probes[directorOn(e.active)].Servers, func(s telemetry.ServerProbe) bool {
 		return s.VIP == telemetry.Accepted
 	})
-	return passesFirewall(e, chain) && reachesServer && serversStatus(e) == OK && !serversIgnore(e, from)
+	return e.passesFirewall(chain) && reachesServer && e.serversStatus() == OK && !e.serversIgnore(from)
 }
 
 // passesFirewall reports whether a probe has passed the chain that the active director found for its source.
-func passesFirewall(e *evidence, chain *telemetry.Chain) bool {
-	passesLegacyRules := !drops(chain) && scheduledDuringProbes(e)
+func (e *evidence) passesFirewall(chain *telemetry.Chain) bool {
+	passesLegacyRules := !drops(chain) && e.scheduledDuringProbes()
 	return chain == nil || passesLegacyRules
 }
 
 // scheduledDuringProbes reports whether connections have reached IPVS on the active director.
-func scheduledDuringProbes(e *evidence) bool {
+func (e *evidence) scheduledDuringProbes() bool {
 	after := e.afterProbes.Find(directorOn(e.active), e.target)
 	measured := e.port.Traffic != nil && after != nil && after.Traffic != nil
 	return measured && after.Traffic.Connections > e.port.Traffic.Connections
 }
 
 // serversIgnore reports whether a standby fails to connect to a server even without the active director.
-func serversIgnore(e *evidence, standby string) bool {
+func (e *evidence) serversIgnore(standby string) bool {
 	return slices.ContainsFunc(e.probes[directorOn(standby)].Servers, func(s telemetry.ServerProbe) bool { return failed(s.VIP) })
 }
 
-func droppedByNetwork(e *evidence) finding {
+func (e *evidence) droppedByNetwork() finding {
 	const allow = "Let the directors' ports send from any source address, " +
 		"in the anti-spoofing filter (port security) of the switch or hypervisor"
 	_, from := e.through()

@@ -54,7 +54,7 @@ func hasProtocol(port corev1.ServicePort, protocol string) bool {
 }
 
 // correctTargetPort adds the name of a Service's targetPort, which directors do not know.
-func correctTargetPort(e *evidence, f finding) finding {
+func (e *evidence) correctTargetPort(f finding) finding {
 	if e.vs.Labels[v1alpha1.LabelService] == "" {
 		return f.fix(sectionNotReady, "Correct the VirtualServer", "%s", e.kubectl("edit"))
 	}

@@ -21,7 +21,7 @@ func (e *evidence) inOtherRack(d *v1alpha1.Director) bool {
 
 // dropRemoteProbes discards the probes from other racks. They cannot reach the active director by its MAC
 // address, and they bypass its tunnels.
-func dropRemoteProbes(e *evidence) {
+func (e *evidence) dropRemoteProbes() {
 	for i := range e.pool {
 		if e.inOtherRack(&e.pool[i]) {
 			delete(e.probes, directorOn(e.pool[i].Name))
@@ -29,19 +29,19 @@ func dropRemoteProbes(e *evidence) {
 	}
 }
 
-func preferRack(e *evidence, f finding) finding {
+func (e *evidence) preferRack(f finding) finding {
 	return changePool(e.state, f, e.vs.Spec.DirectorPoolName, poolChange{
 		section: sectionNotReady, action: "Give the directors of that rack a higher priority with", field: "election.priorities",
 	})
 }
 
 // notAdjacent names a director in another rack that reaches the servers, because clients may then see no fault.
-func notAdjacent(e *evidence, f finding) finding {
+func (e *evidence) notAdjacent(f finding) finding {
 	for i := range e.pool {
 		d := &e.pool[i]
 		port := e.ports.Find(directorOn(d.Name), e.target)
 		if port != nil && e.inOtherRack(d) && slices.ContainsFunc(port.Servers, func(s telemetry.Server) bool { return s.Weight > 0 }) {
-			return preferRack(e, f.with(d.Name+" in another rack reaches the servers, and can forward the VIP; with DR, it is not spread"))
+			return e.preferRack(f.with(d.Name + " in another rack reaches the servers, and can forward the VIP; with DR, it is not spread"))
 		}
 	}
 	return f.fix(sectionNotReady, "Correct the VirtualServer", "%s", e.kubectl("edit"))
@@ -53,9 +53,9 @@ func brokenTunnel(node string, halfOpen int) finding {
 }
 
 // silentTunnel explains a standby's failed connection to a node that directors cannot probe directly.
-func silentTunnel(e *evidence, h *hop, observed string) finding {
+func (e *evidence) silentTunnel(h *hop, observed string) finding {
 	if h.counted && h.received > 0 {
-		return followWithTrace(e, failure(CauseHandshakesStall, "%s, although packets reach %s through its tunnel", observed, h.name))
+		return e.followWithTrace(failure(CauseHandshakesStall, "%s, although packets reach %s through its tunnel", observed, h.name))
 	}
 	return allowTunnel(h.name, failure(CauseTunnelBroken, "%s, and no packet is known to pass the tunnel to %s", observed, h.name))
 }

@@ -22,7 +22,7 @@ func sum(a, b telemetry.Handshakes) telemetry.Handshakes {
 }
 
 func (e *evidence) returnPath() finding {
-	if f, lost := lostReplies(e); lost {
+	if f, lost := e.lostReplies(); lost {
 		return f
 	}
 	var routed, onLink telemetry.Handshakes
@@ -34,15 +34,15 @@ func (e *evidence) returnPath() finding {
 		}
 		probe := e.probed(server.Address)
 		// A standby is a neighbor too. If it connects, the server may only be refusing another one.
-		allStall := stalls(sum(probe.Routed, probe.OnLink)) && answersFrom(e) == ""
+		allStall := stalls(sum(probe.Routed, probe.OnLink)) && e.answersFrom() == ""
 		if stalls(probe.Routed) || allStall {
-			return stalledHandshakes(e, server, probe)
+			return e.stalledHandshakes(server, probe)
 		}
 		routed = sum(routed, probe.Routed)
 		onLink = sum(onLink, probe.OnLink)
 		replies = replies || probe.VIP == telemetry.Accepted
 	}
-	f := withoutLoss(e, routed, onLink, replies)
+	f := e.withoutLoss(routed, onLink, replies)
 	if f.status == OK && !e.target.IsTCP() {
 		return untested(OK, "a director cannot see whether %s replies arrive, and no loss is reported", e.target.Protocol)
 	}
@@ -50,9 +50,9 @@ func (e *evidence) returnPath() finding {
 }
 
 // withoutLoss states how much of the return path the handshakes and the probes' replies have tested.
-func withoutLoss(e *evidence, routed, onLink telemetry.Handshakes, replies bool) finding {
+func (e *evidence) withoutLoss(routed, onLink telemetry.Handshakes, replies bool) finding {
 	onlyHalfOpen := func(h telemetry.Handshakes) bool { return h.HalfOpen > 0 && h.Completed == 0 }
-	from := answersFrom(e)
+	from := e.answersFrom()
 	reachesStandby := from != "" && from != e.active
 	switch {
 	case len(e.probes) == 0:
@@ -78,7 +78,7 @@ func describeHandshakes(where string, h telemetry.Handshakes) []string {
 }
 
 // stalledHandshakes explains a server's half-open connections. IPVS cannot see whether the request or the reply was lost.
-func stalledHandshakes(e *evidence, server *telemetry.Server, probe telemetry.ServerProbe) finding {
+func (e *evidence) stalledHandshakes(server *telemetry.Server, probe telemetry.ServerProbe) finding {
 	const opened = "recently opened %d connections to %s, and none acknowledged a reply"
 	name := nameOf(server)
 	halfOpen := sum(probe.Routed, probe.OnLink).HalfOpen
@@ -98,17 +98,17 @@ func stalledHandshakes(e *evidence, server *telemetry.Server, probe telemetry.Se
 			fix(sectionReplies, "Give "+name+" a route to the clients through a router that accepts the VIP as a source",
 				"ip route add CLIENTS via GATEWAY")
 	}
-	return followWithTrace(e, failure(CauseHandshakesStall, "clients "+opened, halfOpen, name).with(hints...))
+	return e.followWithTrace(failure(CauseHandshakesStall, "clients "+opened, halfOpen, name).with(hints...))
 }
 
 // followWithTrace completes a failure that the probes cannot locate.
-func followWithTrace(e *evidence, f finding) finding {
+func (e *evidence) followWithTrace(f finding) finding {
 	return f.with("a firewall or a NetworkPolicy may drop the packets there, or the replies may be lost").
 		fix(sectionReplies, "Find the hop that loses the packets", "%s --trace", WhyCommand(e.target.String()))
 }
 
 // lostReplies detects the losses that have a known place: a node, a tunnel or NAT.
-func lostReplies(e *evidence) (finding, bool) {
+func (e *evidence) lostReplies() (finding, bool) {
 	if f, lost := e.lostOnNode(); lost || !e.translatesOrTunnels() {
 		return f, lost
 	}

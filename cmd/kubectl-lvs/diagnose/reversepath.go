@@ -16,7 +16,7 @@ import (
 
 // filteredClients detects a reverse path filter that drops clients' connections. It precedes the other evidence
 // of the firewall, because such a filter fails only the probes that IPVS sends to one node.
-func filteredClients(e *evidence) (finding, bool) {
+func (e *evidence) filteredClients() (finding, bool) {
 	probe, probed := e.probes[directorOn(e.active)]
 	if probe.ReversePath.DropsAll() {
 		return filteredOn(e.active, probe.ReversePath), true
@@ -37,8 +37,8 @@ func filteredClients(e *evidence) (finding, bool) {
 }
 
 // filteredElsewhere reports the other filters. They are only notes, unless they are known to affect the client now.
-func filteredElsewhere(e *evidence) (finding, bool) {
-	notes := possibleFilters(e)
+func (e *evidence) filteredElsewhere() (finding, bool) {
+	notes := e.possibleFilters()
 	advertised := e.usesBGP && e.policy.Announce != v1alpha1.AnnounceL2
 	for i := range e.pool {
 		node := e.pool[i].Name
@@ -63,7 +63,7 @@ func filteredElsewhere(e *evidence) (finding, bool) {
 }
 
 // possibleFilters describes the filters that may drop the connections of clients on other hosts.
-func possibleFilters(e *evidence) (notes []string) {
+func (e *evidence) possibleFilters() (notes []string) {
 	var filters []telemetry.Filter
 	for i := range e.pool {
 		filters = append(filters, e.probes[directorOn(e.pool[i].Name)].ReversePath)

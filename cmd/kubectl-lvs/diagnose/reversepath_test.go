@@ -48,7 +48,7 @@ func TestStandbysFilterFailsOnlyWithBGP(t *testing.T) {
 		e := &evidence{state: &w.state, vs: w.vs, pool: w.state.Directors, active: "a", usesBGP: c.usesBGP}
 		e.policy.Announce = c.announce
 		e.probes = map[cluster.Reporter]telemetry.Probe{directorOn("b"): {ReversePath: telemetry.Filter{Message: "drops"}}}
-		if f, reported := filteredElsewhere(e); !reported || f.status != c.want {
+		if f, reported := e.filteredElsewhere(); !reported || f.status != c.want {
 			t.Errorf("%s: got %+v, want %s", name, f, c.want)
 		}
 	}

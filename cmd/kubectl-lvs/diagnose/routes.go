@@ -27,7 +27,7 @@ type routing struct {
 	describe string
 }
 
-func routingOf(e *evidence) *routing {
+func (e *evidence) routing() *routing {
 	return &routing{
 		state: e.state, ports: e.ports, isLive: e.isLive, vip: e.target.VIP,
 		poolName: e.vs.Spec.DirectorPoolName, pool: e.pool, policy: e.policy,

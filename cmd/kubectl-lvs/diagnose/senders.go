@@ -9,9 +9,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
-// sendersOf returns the addresses for which the active director evaluates its firewall. Without a client, the
+// senders returns the addresses for which the active director evaluates its firewall. Without a client, the
 // address of the directors' network stands for their neighbors: only a rule for the whole network admits it.
-func sendersOf(e *evidence) telemetry.Senders {
+func (e *evidence) senders() telemetry.Senders {
 	var senders telemetry.Senders
 	pool := e.state.Pool(e.vs.Spec.DirectorPoolName)
 	for i := range pool {
@@ -42,7 +42,7 @@ func addressesOf(d *v1alpha1.Director, vip netip.Addr) (addresses []netip.Prefix
 
 // chainFor returns the active director's chain that drops a source, or nil. Unless the director has evaluated
 // that source, the result is for a client that no rule names.
-func chainFor(e *evidence, source netip.Addr) (chain *telemetry.Chain, evaluated bool) {
+func (e *evidence) chainFor(source netip.Addr) (chain *telemetry.Chain, evaluated bool) {
 	probe := e.probes[directorOn(e.active)]
 	chain, evaluated = probe.FirewallFor[source]
 	if evaluated {
@@ -52,32 +52,32 @@ func chainFor(e *evidence, source netip.Addr) (chain *telemetry.Chain, evaluated
 }
 
 // chainForStandby is chainFor for the source of a standby's probes.
-func chainForStandby(e *evidence, node string) (chain *telemetry.Chain, evaluated bool) {
+func (e *evidence) chainForStandby(node string) (chain *telemetry.Chain, evaluated bool) {
 	var addresses []netip.Prefix
 	if i := slices.IndexFunc(e.pool, func(d v1alpha1.Director) bool { return d.Name == node }); i >= 0 {
 		addresses = addressesOf(&e.pool[i], e.target.VIP)
 	}
 	if len(addresses) == 0 {
-		return chainFor(e, netip.Addr{})
+		return e.chainFor(netip.Addr{})
 	}
 	besideVIP := slices.IndexFunc(addresses, func(own netip.Prefix) bool { return own.Contains(e.target.VIP) })
-	return chainFor(e, addresses[max(besideVIP, 0)].Addr())
+	return e.chainFor(addresses[max(besideVIP, 0)].Addr())
 }
 
 // mayDropOwnProbe reports whether IPVS can send a standby's probe back to it, because it has a server. A director
 // drops incoming packets that have its own address as the source, so a missing reply then shows no fault.
-func mayDropOwnProbe(e *evidence, standby *v1alpha1.Director) bool {
+func (e *evidence) mayDropOwnProbe(standby *v1alpha1.Director) bool {
 	isServer := func(own netip.Prefix) bool {
 		return slices.ContainsFunc(e.port.Servers, func(s telemetry.Server) bool { return s.Weight > 0 && s.Address.Addr() == own.Addr() })
 	}
-	chain, _ := chainForStandby(e, standby.Name)
-	return passesFirewall(e, chain) && slices.ContainsFunc(addressesOf(standby, e.target.VIP), isServer)
+	chain, _ := e.chainForStandby(standby.Name)
+	return e.passesFirewall(chain) && slices.ContainsFunc(addressesOf(standby, e.target.VIP), isServer)
 }
 
 // sharesNATNetwork reports whether a standby probes from the network of a server with NAT. Such a probe can
 // get no reply although all clients do, because only those on that network are masqueraded. It still counts if they fail too,
 // and if all clients are masqueraded.
-func sharesNATNetwork(e *evidence, standby *v1alpha1.Director) bool {
+func (e *evidence) sharesNATNetwork(standby *v1alpha1.Director) bool {
 	hasServer := func(own netip.Prefix) bool {
 		isNeighbor := func(s telemetry.Server) bool { return own.Contains(s.Address.Addr()) }
 		return own.Contains(e.target.VIP) && slices.ContainsFunc(e.port.Servers, isNeighbor)
@@ -89,9 +89,9 @@ func sharesNATNetwork(e *evidence, standby *v1alpha1.Director) bool {
 	if masquerades || neighborsFail {
 		return false
 	}
-	chain, _ := chainForStandby(e, standby.Name)
+	chain, _ := e.chainForStandby(standby.Name)
 	usesNAT := e.vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodNAT
-	return usesNAT && passesFirewall(e, chain) && slices.ContainsFunc(addressesOf(standby, e.target.VIP), hasServer)
+	return usesNAT && e.passesFirewall(chain) && slices.ContainsFunc(addressesOf(standby, e.target.VIP), hasServer)
 }
 
 // drops reports whether a chain was found by its rules, and is more than a suspect.

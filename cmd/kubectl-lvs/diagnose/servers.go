@@ -223,7 +223,7 @@ func (e *evidence) drain(server *telemetry.Server, f finding, remedy string) fin
 }
 
 // withoutLastDrain replaces the advice to drain the only destination, which kubectl lvs drain refuses.
-func withoutLastDrain(e *evidence, f finding) finding {
+func (e *evidence) withoutLastDrain(f finding) finding {
 	destinations := slices.DeleteFunc(slices.Clone(e.port.Servers), func(s telemetry.Server) bool { return s.Weight == 0 || s.Via.IsValid() })
 	hasSpare := slices.ContainsFunc(e.port.Servers, func(s telemetry.Server) bool { return cluster.IsSpare(e.vs, &s) })
 	if f.problem == nil || len(destinations) > 1 || hasSpare {

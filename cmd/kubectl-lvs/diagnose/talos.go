@@ -54,7 +54,7 @@ func missingIPVSModule(cause string, scheduler v1alpha1.Scheduler) string {
 }
 
 // adaptToTalos rewrites a remedy for which needsNodeShell is true.
-func adaptToTalos(e *evidence, node *corev1.Node, p *Problem) {
+func (e *evidence) adaptToTalos(node *corev1.Node, p *Problem) {
 	switch module := missingIPVSModule(p.Cause, e.vs.Spec.Scheduler); {
 	case talos.HasIPVSModules(node) && talos.Ships(module):
 		modules := talos.IPVSModules()
