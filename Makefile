@@ -1,4 +1,4 @@
-# `make help` lists the targets. CI runs .ci/run.
+# `make help` lists the main targets, and `make help-all` lists all. CI runs .ci/run.
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
@@ -86,10 +86,14 @@ ifneq ($(filter-out $(PARTS),$(PART)),)
   $(error PART=$(PART): there are $(PARTS))
 endif
 
+LIST_TARGETS = awk 'BEGIN {FS = ":.*\#\# "} /^\#\#@/ {printf "\n%s\n", substr($$0, 5)} /^[a-z0-9-]+:.*\#\# / {printf "  %-22s %s\n", $$1, $$2}'
+
 ##@ Main
-.PHONY: help
-help: ## Show this help.
-	@awk 'BEGIN {FS = ":.*## "} /^##@/ {printf "\n%s\n", substr($$0, 5)} /^[a-z0-9-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+.PHONY: help help-all
+help: ## Show the main targets.
+	@sed '/^##@ Tests/,$$d' Makefile | $(LIST_TARGETS)
+help-all: ## Show all targets: single kinds of tests, benchmarks, checks, the lab and builds.
+	@$(LIST_TARGETS) Makefile
 
 .PHONY: demo
 demo: ## Show forwarding, failures and takeovers in one virtual machine. KEEP=1 keeps it running.
@@ -116,6 +120,22 @@ test-native:
 e2e: test-rig ## Run the short end-to-end tests, on the rig and on a cluster. PRODUCT=DIR tests the product of another checkout. SKIP=PATTERN omits tests.
 	@$(MAKE) robustness FOR=3m
 	@$(MAKE) test-cluster
+
+.PHONY: verify
+verify: ## Generate everything, lint, and fail on any difference or untracked file.
+	@before=$$(git status --porcelain); $(MAKE) generate lint; after=$$(git status --porcelain); \
+	if [[ "$$before" != "$$after" || ( -n "$${CI:-}" && -n "$$after" ) ]]; then \
+	  echo "make generate changed the tree, or it holds untracked files:"; git status --short; git --no-pager diff | head -50; exit 1; fi
+	$(GO) mod tidy -diff
+	$(if $(shell grep -sx ID=debian /etc/os-release),$(CHECK_BPF),@echo "The object file of the flow cache was not checked: that needs Debian.")
+	GOOS=linux $(GO) build -tags noagent -o /dev/null ./cmd/realserver
+	$(GO) run ./hack/typecheck darwin $(PORTABLE_PACKAGES)
+
+.PHONY: image
+image: ## Build the image for amd64 and arm64 as out/image, and for this host as out/image.tar. ARCH=amd64 builds only one, and TAG=v1 replaces the tag dev.
+	rm -rf $(OUT)/image
+	@hack/progress.sh image $(GO) run ./hack/image -o $(OUT)/image.tar -layout $(OUT)/image $(if $(ARCH),-arch $(ARCH) -layout-arch $(ARCH)) \
+	  $(if $(TAG),-tag 'lvs-operator.local/lvs-operator:$(TAG)')
 
 ##@ Tests
 .PHONY: test-slow
@@ -392,16 +412,6 @@ fuzz: ## Fuzz each decoder and parser for FUZZTIME.
 verify-tools:
 	@$(GO) run ./hack/tool golangci-lint-kube-api-linter controller-gen actionlint >/dev/null
 
-.PHONY: verify
-verify: ## Generate everything, lint, and fail on any difference or untracked file.
-	@before=$$(git status --porcelain); $(MAKE) generate lint; after=$$(git status --porcelain); \
-	if [[ "$$before" != "$$after" || ( -n "$${CI:-}" && -n "$$after" ) ]]; then \
-	  echo "make generate changed the tree, or it holds untracked files:"; git status --short; git --no-pager diff | head -50; exit 1; fi
-	$(GO) mod tidy -diff
-	$(if $(shell grep -sx ID=debian /etc/os-release),$(CHECK_BPF),@echo "The object file of the flow cache was not checked: that needs Debian.")
-	GOOS=linux $(GO) build -tags noagent -o /dev/null ./cmd/realserver
-	$(GO) run ./hack/typecheck darwin $(PORTABLE_PACKAGES)
-
 .PHONY: generate
 generate: ## Generate deep copies, CRDs, config/ from the chart, the API reference and the README's chart.
 	$(call tool,controller-gen) object paths=./api/...
@@ -441,12 +451,6 @@ lab-down: ## Stop the lab and delete it.
 .PHONY: build
 build: ## Build the programs into out/bin.
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o $(OUT)/bin/ ./cmd/...
-
-.PHONY: image
-image: ## Build the image for amd64 and arm64 as out/image, and for this host as out/image.tar. ARCH=amd64 builds only one, and TAG=v1 replaces the tag dev.
-	rm -rf $(OUT)/image
-	@hack/progress.sh image $(GO) run ./hack/image -o $(OUT)/image.tar -layout $(OUT)/image $(if $(ARCH),-arch $(ARCH) -layout-arch $(ARCH)) \
-	  $(if $(TAG),-tag 'lvs-operator.local/lvs-operator:$(TAG)')
 
 .PHONY: release
 release: ## Build all artifacts of VERSION=vX.Y.Z into out/release. REGISTRY=HOST/PATH also pushes the image and the chart.

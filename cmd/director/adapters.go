@@ -54,117 +54,117 @@ func (m member) NeedsCleanup() bool { return m.director.NeedsCleanup() }
 // MembershipKnown implements directorcontroller.Member and StatusSource.
 func (m member) MembershipKnown() bool { return m.director.MembershipKnown() }
 
-// forwarder adapts the director to the controllers for plans, VirtualServer status and liveness.
-type forwarder struct{ *cluster }
+// vipAdapter adapts the director to the controllers for plans, VirtualServer status and liveness.
+type vipAdapter struct{ *cluster }
 
 // Program implements virtualserver.Programmer.
-func (p forwarder) Program(desired plan.Desired) {
-	p.plans.Program(desired)
-	p.changed.Add(desired.Key)
+func (a vipAdapter) Program(desired plan.Desired) {
+	a.plans.Program(desired)
+	a.changed.Add(desired.Key)
 }
 
 // Remove implements virtualserver.Programmer.
-func (p forwarder) Remove(key netstate.Key) {
-	p.plans.Remove(key)
-	p.changed.Add(key)
+func (a vipAdapter) Remove(key netstate.Key) {
+	a.plans.Remove(key)
+	a.changed.Add(key)
 }
 
 // Keys implements virtualserver.Programmer.
-func (p forwarder) Keys() []netstate.Key { return p.plans.Keys() }
+func (a vipAdapter) Keys() []netstate.Key { return a.plans.Keys() }
 
 // Synced implements virtualserver.Programmer.
-func (p forwarder) Synced(pool string) { p.director.Synced(pool) }
+func (a vipAdapter) Synced(pool string) { a.director.Synced(pool) }
 
 // PoolName implements directorcontroller.ElectionState.
-func (p forwarder) PoolName() string { return p.director.PoolName() }
+func (a vipAdapter) PoolName() string { return a.director.PoolName() }
 
 // Term implements directorcontroller.ElectionState.
-func (p forwarder) Term(group int32) (epoch int64, since time.Time) {
-	role := p.director.Role(int(group))
+func (a vipAdapter) Term(group int32) (epoch int64, since time.Time) {
+	role := a.director.Role(int(group))
 	return role.Term, role.TermSince
 }
 
 // Holders implements directorcontroller.ElectionState.
-func (p forwarder) Holders() []directorcontroller.LeaseHolder {
+func (a vipAdapter) Holders() []directorcontroller.LeaseHolder {
 	var holdings []directorcontroller.LeaseHolder
-	for _, role := range p.director.Roles() {
+	for _, role := range a.director.Roles() {
 		holdings = append(holdings, directorcontroller.LeaseHolder{Node: role.Holder, Epoch: role.Epoch, Since: role.HeldSince})
 	}
 	return holdings
 }
 
 // DeadSince implements directorcontroller.ElectionState.
-func (p forwarder) DeadSince(node string) time.Time { return p.director.DeadSince(node) }
+func (a vipAdapter) DeadSince(node string) time.Time { return a.director.DeadSince(node) }
 
 // Group implements virtualserver.Observed.
-func (p forwarder) Group(vip netip.Addr) int32 { return int32(p.director.Group(vip)) }
+func (a vipAdapter) Group(vip netip.Addr) int32 { return int32(a.director.Group(vip)) }
 
 // Active implements virtualserver.Observed.
-func (p forwarder) Active(group int32) bool { return p.director.Role(int(group)).Leader }
+func (a vipAdapter) Active(group int32) bool { return a.director.Role(int(group)).Leader }
 
 // Plan implements virtualserver.Observed.
-func (p forwarder) Plan(addr netip.Addr) (plan.Desired, bool) {
-	return p.plans.Plan(netstate.Key{Addr: addr})
+func (a vipAdapter) Plan(addr netip.Addr) (plan.Desired, bool) {
+	return a.plans.Plan(netstate.Key{Addr: addr})
 }
 
 // Report implements virtualserver.Observed.
-func (p forwarder) Report(probe health.Probe) health.Report {
-	return p.plans.Report(probe)
+func (a vipAdapter) Report(probe health.Probe) health.Report {
+	return a.plans.Report(probe)
 }
 
 // Address implements virtualserver.Observed. For a group that this director does not lead, it names
 // the Lease's holder, which has the same plan.
-func (p forwarder) Address(addr netip.Addr) conditions.Address {
-	outcome, _ := p.plans.Outcome(netstate.Key{Addr: addr})
+func (a vipAdapter) Address(addr netip.Addr) conditions.Address {
+	outcome, _ := a.plans.Outcome(netstate.Key{Addr: addr})
 	address := conditions.Address{
 		Programmed: outcome.Programmed, Failure: report.Failure(outcome.Err), State: outcome.State,
 		Draining: outcome.Draining, Ejected: outcome.Ejected,
-		QuorumLost: outcome.QuorumLost, Overruled: outcome.Overruled, Group: p.Group(addr), Refused: map[netstate.ServiceKey]conditions.Failure{},
+		QuorumLost: outcome.QuorumLost, Overruled: outcome.Overruled, Group: a.Group(addr), Refused: map[netstate.ServiceKey]conditions.Failure{},
 	}
 	for service, err := range outcome.ServiceErrors {
 		address.Refused[service] = report.Failure(err)
 	}
-	for service, why := range p.director.Dropped(addr) {
+	for service, why := range a.director.Dropped(addr) {
 		if address.Dropped == nil {
 			address.Dropped = map[netstate.ServiceKey]conditions.Failure{}
 		}
 		address.Dropped[service] = conditions.Failure{
-			Reason: v1alpha1.ReasonDroppedBeforeIPVS, Message: fmt.Sprintf("%s on node %s drops client traffic; %s", why.Chain, p.options.node, why.Advice),
+			Reason: v1alpha1.ReasonDroppedBeforeIPVS, Message: fmt.Sprintf("%s on node %s drops client traffic; %s", why.Chain, a.options.node, why.Advice),
 		}
 	}
-	p.nat.Annotate(addr, &address)
-	address.Handshakes = p.director.Ports.Failing(addr)
-	location := p.director.Locate(addr)
-	addLocation(&address, location, p.options.node)
-	switch role := p.director.Role(int(address.Group)); {
+	a.nat.Annotate(addr, &address)
+	address.Handshakes = a.director.Ports.Failing(addr)
+	location := a.director.Locate(addr)
+	addLocation(&address, location, a.options.node)
+	switch role := a.director.Role(int(address.Group)); {
 	case role.Leader && location.Unreachable.Reason != "":
-		location.Unreachable.Message = "the active director " + p.options.node + " " + location.Unreachable.Message
+		location.Unreachable.Message = "the active director " + a.options.node + " " + location.Unreachable.Message
 		address.Failure = cmp.Or(address.Failure, location.Unreachable)
 		address.Unreachable = location.Unreachable
-	case p.director.Announces(addr):
-		address.Director = p.options.node
-	case !role.Leader && role.Holder != p.options.node:
+	case a.director.Announces(addr):
+		address.Director = a.options.node
+	case !role.Leader && role.Holder != a.options.node:
 		address.Director = role.Holder
 	}
 	return address
 }
 
 // ServiceOf implements inspect.Director.
-func (p forwarder) ServiceOf(name types.NamespacedName) string {
-	if planner := p.planner.Load(); planner != nil {
+func (a vipAdapter) ServiceOf(name types.NamespacedName) string {
+	if planner := a.planner.Load(); planner != nil {
 		return planner.Shared.ServiceOf(name)
 	}
 	return ""
 }
 
 // Site returns the properties of the node that plans depend on.
-func (p forwarder) Site() virtualserver.Site {
-	local := p.director.Local()
+func (a vipAdapter) Site() virtualserver.Site {
+	local := a.director.Local()
 	site := virtualserver.Site{
-		Node: p.options.node, Pool: local.Pool, Interface: local.Interface, Source: local.Source, Placement: local.Placement,
-		Reserved: map[netip.Addr]string{}, Reach: p.director.RouteCache.Lookup, NeedsMarks: local.NeedsMarks,
+		Node: a.options.node, Pool: local.Pool, Interface: local.Interface, Source: local.Source, Placement: local.Placement,
+		Reserved: map[netip.Addr]string{}, Reach: a.director.RouteCache.Lookup, NeedsMarks: local.NeedsMarks,
 		Own: local.Own, Gateways: local.Gateways,
-		ControlPlane: admission.ControlPlane{Namespace: p.options.namespace, Address: p.options.controlPlane.Addr()},
+		ControlPlane: admission.ControlPlane{Namespace: a.options.namespace, Address: a.options.controlPlane.Addr()},
 	}
 	for _, addr := range local.Own {
 		site.Reserved[addr] = "an address of node " + site.Node
@@ -172,7 +172,7 @@ func (p forwarder) Site() virtualserver.Site {
 	for _, addr := range local.Gateways {
 		site.Reserved[addr] = "a gateway of node " + site.Node
 	}
-	for _, addr := range p.apiServer {
+	for _, addr := range a.apiServer {
 		site.Reserved[addr] = "the API server's address"
 	}
 	return site

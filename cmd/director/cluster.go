@@ -217,7 +217,7 @@ func (c *cluster) setup(mgr manager.Manager) error {
 		return err
 	}
 	planner := &virtualserver.Planner{
-		Live: c.live, Director: forwarder{c}, Shared: workloads, SiteChanged: sites,
+		Live: c.live, Director: vipAdapter{c}, Shared: workloads, SiteChanged: sites,
 	}
 	recorder := notifyingRecorder{mgr.GetEventRecorder("lvs-director"), c}
 	setups := []interface{ SetupWithManager(manager.Manager) error }{
@@ -238,11 +238,11 @@ func (c *cluster) setup(mgr manager.Manager) error {
 			Client: mgr.GetClient(), Live: c.live, Node: c.options.node, Director: member{c}, Changed: own, Events: recorder, Now: time.Now,
 		},
 		&directorcontroller.Alive{
-			Client: mgr.GetClient(), Node: c.options.node, Director: forwarder{c}, Changed: terms, Now: time.Now,
+			Client: mgr.GetClient(), Node: c.options.node, Director: vipAdapter{c}, Changed: terms, Now: time.Now,
 		},
 		planner,
 		&virtualserver.Reporter{
-			Client: mgr.GetClient(), Director: forwarder{c}, Busy: c.busy, Changed: servers,
+			Client: mgr.GetClient(), Director: vipAdapter{c}, Busy: c.busy, Changed: servers,
 			Shared: workloads, Events: recorder, Now: time.Now,
 		},
 	}

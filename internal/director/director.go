@@ -1,15 +1,12 @@
 // Package director wires together everything that runs on a director's node, and keeps it running
-// without the API server. It holds pool membership and status; the work is in its subpackages:
+// without the API server. It holds pool membership and status. The work is in its subpackages, which are
+// grouped by what they can do to traffic:
 //
-//   - state: the immutable View that the parts share
-//   - pipeline: the path of a VIP's plan into the kernel
-//   - peers, peerhealth: the other directors, gossip and shared health results
-//   - roles: the elections, and the roles that result from them
-//   - advertise, routes: which VIPs to advertise by ARP and NDP, and by BGP
-//   - uplink: the announcement interfaces and the preparation of the node
-//   - arppolicy, peerprobe, hosts, selfcheck, vipcheck: ARP and NDP policy, and probes on a link
-//   - handoff: the relay and connection sync, with staleflows, bulksync and syncwire
-//   - inspect: traffic and probes for the metrics and kubectl lvs
+//   - The core programs the kernel and elects the active director: state, peers, roles, pipeline, uplink and repair.
+//   - attract makes clients send to this director, by ARP, NDP and BGP.
+//   - evidence probes directors, hosts and firewalls. Its results can remove a real server or move a VIP.
+//   - handoff keeps open connections working when a VIP moves.
+//   - observe only reports. No other subpackage may import it.
 //
 // Start with Director.Run. It runs one session for each pool membership, and newSession shows how
 // the parts connect. The parts call each other only through the small interfaces that they declare.

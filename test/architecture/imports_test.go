@@ -49,10 +49,27 @@ func TestDecisionsDoNotDependOnKernelPackages(t *testing.T) {
 }
 
 func TestProgrammerDoesNotDependOnItsCallers(t *testing.T) {
-	others := []string{"l2", "checkpoint", "director", "realserver"}
+	others := []string{"l2", "checkpoint", "director", "agent", "realserver"}
 	for _, dependency := range dependencies(t, "./internal/programmer") {
 		if name, ours := strings.CutPrefix(dependency, module+"/internal/"); ours && slices.Contains(others, strings.Split(name, "/")[0]) {
 			t.Errorf("internal/programmer depends on internal/%s", name)
+		}
+	}
+}
+
+// The packages in observe change only statuses, metrics and notifications. Only the wiring may use them, so that a
+// fault in one cannot move traffic.
+func TestOnlyTheWiringDependsOnObservers(t *testing.T) {
+	const observers = module + "/internal/director/observe/"
+	isObserver := func(pkg string) bool { return strings.HasPrefix(pkg, observers) }
+	parts := dependencies(t, "./internal/director/...")
+	if !slices.ContainsFunc(parts, isObserver) {
+		t.Fatalf("%s has no packages", observers)
+	}
+	parts = slices.DeleteFunc(parts, func(pkg string) bool { return isObserver(pkg) || !strings.HasPrefix(pkg, module+"/internal/director/") })
+	for _, dependency := range dependencies(t, parts...) {
+		if isObserver(dependency) {
+			t.Errorf("a part of the director depends on %s; see go list -deps", dependency)
 		}
 	}
 }
