@@ -5,6 +5,7 @@ package hits
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -127,3 +128,6 @@ func Write(file string, content any) error {
 	}
 	return os.Rename(file+".new", file)
 }
+
+// Remove deletes a file, and what a failed Write has left of it. A missing file is no error.
+func Remove(file string) error { return errors.Join(os.RemoveAll(file), os.RemoveAll(file+".new")) }

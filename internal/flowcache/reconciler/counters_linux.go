@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -26,8 +25,18 @@ type counters struct {
 	nat map[telemetry.Target]bool
 	// loopMAC is the address of netstate.OwnPodsEnd, if the node has it.
 	loopMAC string
-	// devicesUnsaved means that the file may lack the current list of devices.
-	devicesUnsaved bool
+	// unsaved means that the file may differ from report.
+	unsaved bool
+}
+
+// save writes the file if it is outdated. The cache works without the file, so callers only log an error.
+func (c *counters) save() error {
+	if !c.unsaved {
+		return nil
+	}
+	err := hits.Write(c.file, c.report)
+	c.unsaved = err != nil
+	return err
 }
 
 func (c *counters) restore() error {
@@ -48,25 +57,19 @@ func (c *counters) setServices(services map[flowcache.Service]bool) error {
 		_, exists := c.nat[e.Target]
 		return !exists
 	})
-	if count == len(c.report.Entries) {
-		return nil
-	}
-	return hits.Write(c.file, c.report)
+	c.unsaved = c.unsaved || count != len(c.report.Entries)
+	return c.save()
 }
 
 func (c *counters) remove() error {
-	c.report, c.devicesUnsaved = hits.Report{}, false
-	return errors.Join(os.RemoveAll(c.file), os.RemoveAll(filepath.Join(filepath.Dir(c.file), hits.BaselinesName)))
+	c.report, c.unsaved = hits.Report{}, false
+	return errors.Join(hits.Remove(c.file), hits.Remove(filepath.Join(filepath.Dir(c.file), hits.BaselinesName)))
 }
 
 func (c *counters) setDevices(devices []int) error {
-	if slices.Equal(c.report.Devices, devices) && !c.devicesUnsaved {
-		return nil
-	}
+	c.unsaved = c.unsaved || !slices.Equal(c.report.Devices, devices)
 	c.report.Devices = devices
-	err := hits.Write(c.file, c.report)
-	c.devicesUnsaved = err != nil
-	return err
+	return c.save()
 }
 
 // add records new hits. Its cost does not depend on the number of services. addresses are the node's own.
@@ -94,7 +97,8 @@ func (c *counters) add(ctx context.Context, added map[hits.Path]telemetry.Volume
 			e.NextHops = union(e.NextHops, owners[e.MAC])
 		}
 	}
-	return errors.Join(err, hits.Write(c.file, c.report))
+	c.unsaved = true
+	return errors.Join(err, c.save())
 }
 
 // union keeps earlier addresses, because the kernel forgets a neighbor that is idle or down.

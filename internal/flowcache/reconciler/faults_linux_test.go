@@ -25,6 +25,7 @@ func TestFailedRequests(t *testing.T) {
 				r.cache.Close()
 			}
 		})
+		n.BestEffort = []string{"hits.Write"} // See TestRecordIsSavedOnceTheDiskHasRoom.
 		n.Observe = func() any {
 			// The next process needs the saved devices to remove their qdiscs.
 			saved := counters{file: r.counters.file}

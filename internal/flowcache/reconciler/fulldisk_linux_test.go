@@ -1,9 +1,11 @@
 package reconciler
 
 import (
+	"errors"
 	"log/slog"
 	"net/netip"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/lvs-operator/lvs-operator/internal/flowcache/hits"
@@ -31,17 +33,32 @@ func withFullDisk(t *testing.T) (r *Reconciler, devices []int) {
 // The error would become the reason FlowCacheFailed, although the cache works.
 func TestUnsavedHitsDoNotFailTheAudit(t *testing.T) {
 	r, devices := withFullDisk(t)
-	for range 3 {
-		if err := r.removeExcept(devices); err != nil {
+	withNewPod := append(devices, devices[0]+1)
+	for _, selected := range [][]int{devices, withNewPod, withNewPod} {
+		if err := r.removeExcept(selected); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+// The next process needs the devices to remove their qdiscs.
+func TestRecordIsSavedOnceTheDiskHasRoom(t *testing.T) {
+	r, devices := withFullDisk(t)
+	devices = append(devices, devices[0]+1)
+	if r.counters.setServices(nil) == nil {
+		t.Fatal("the write has succeeded")
+	}
+	var saved hits.Report
+	err := errors.Join(r.removeExcept(devices), os.Remove(r.counters.file+".new"), r.removeExcept(devices), hits.Read(r.counters.file, &saved))
+	if err != nil || !slices.Equal(saved.Devices, devices) || len(saved.Entries) > 0 {
+		t.Errorf("the file has %+v (%v), want the devices %v and no hits", saved, err, devices)
 	}
 }
 
 func TestRemoveWorksWithAFullDisk(t *testing.T) {
 	r, _ := withFullDisk(t)
 	err := r.Remove(t.Context())
-	if _, statErr := os.Stat(r.counters.file); err != nil || statErr == nil {
-		t.Errorf("Remove: %v; the file remains: %t", err, statErr == nil)
+	if files, _ := os.ReadDir(r.cfg.StateDir); err != nil || len(files) > 0 {
+		t.Errorf("Remove: %v; these files remain: %v", err, files)
 	}
 }

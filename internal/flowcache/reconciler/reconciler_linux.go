@@ -179,7 +179,8 @@ func (r *Reconciler) reconcile(ctx context.Context, desired flowcache.Desired) (
 			// The agent cannot decide this when it exits, because Helm has deleted its permissions by then.
 			return status, errors.Join(err, r.Remove(ctx))
 		}
-		return status, errors.Join(err, r.counters.setServices(desired.Services))
+		r.warn(r.counters.setServices(desired.Services))
+		return status, err
 	}
 	r.idle = false
 	if r.cfg.Refusal != nil {
@@ -257,7 +258,8 @@ func (r *Reconciler) removeExcept(keep []int) error {
 	if err := r.restoreExcept(keep); err != nil {
 		return err
 	}
-	return r.counters.setDevices(keep)
+	r.warn(r.counters.setDevices(keep))
+	return nil
 }
 
 func (r *Reconciler) restoreExcept(keep []int) error {
