@@ -48,12 +48,25 @@ func (m *model) allowedOutages(s Service) periods {
 		}
 		all = append(all, period{gap.from, m.deadline(gap.to, bound, m.hasDirector)})
 	}
+	for _, alone := range m.when(m.onlyDeafDirectorRuns) {
+		all = append(all, period{alone.from, alone.to + longElectionBound})
+	}
 	for _, r := range m.records {
 		if end := m.outageEnd(r, s); end > 0 {
 			all = append(all, period{r.Began, end})
 		}
 	}
 	return all
+}
+
+// onlyDeafDirectorRuns reports whether a director receives no frames while the processes of all others are stopped.
+// It cannot know that their kernels still forward, so it takes the expired Lease and attracts the traffic.
+func (m *model) onlyDeafDirectorRuns(t time.Duration) bool {
+	return slices.ContainsFunc(Directors, func(deaf string) bool {
+		losesInbound := m.during(at(t), func(r Record) bool { return r.is(LoseInbound) && r.hits(deaf) })
+		otherRuns := slices.ContainsFunc(Directors, func(other string) bool { return other != deaf && m.runs(Director, other, t) })
+		return losesInbound && !otherRuns
+	})
 }
 
 // damping returns how long a route may stay withdrawn after a gap, because of earlier ones without a server.
