@@ -28,12 +28,13 @@ type notification struct {
 }
 
 // mayFail excludes the bind calls of vishvananda/netlink, which closes its descriptor twice if one fails.
-func (n notification) mayFail() bool {
+// Package conntrack opens a netfilter socket with that library too, which only the stack shows.
+func (n notification) mayFail(stack func() string) bool {
 	if n.call != unix.SYS_BIND {
 		return true
 	}
 	protocol, _ := unix.GetsockoptInt(int(n.arguments[0]), unix.SOL_SOCKET, unix.SO_PROTOCOL)
-	return protocol == unix.NETLINK_NETFILTER
+	return protocol == unix.NETLINK_NETFILTER && !strings.Contains(stack(), "vishvananda/netlink")
 }
 
 // response is struct seccomp_notif_resp.
@@ -60,7 +61,10 @@ func (n *Node) intercept(operation func() error, fails func(trace func() string)
 			return
 		}
 		header := goroutineHeader()
-		go supervise(listener, func() bool { return fails(func() string { return traceOf(header) }) })
+		stack := func() string { return stackOf(header) }
+		go supervise(listener, func(request notification) bool {
+			return request.mayFail(stack) && fails(func() string { return traceOf(stack()) })
+		})
 		result <- operation()
 	}()
 	err := <-result
@@ -78,13 +82,18 @@ func goroutineHeader() string {
 // ownFrame matches a function of this module in a stack trace, and its line.
 var ownFrame = regexp.MustCompile(`(?m)^github.com/lvs-operator/\S*/(\S+)\(.*\n.*(:\d+)`)
 
-// traceOf lists the functions of this module in the stack of a goroutine, innermost first.
-func traceOf(header string) string {
+// stackOf returns the stack trace of an operation's goroutine.
+func stackOf(header string) string {
 	traces := make([]byte, 1<<17)
 	_, trace, _ := strings.Cut(string(traces[:runtime.Stack(traces, true)]), "\n"+header)
 	trace, _, _ = strings.Cut(trace, "/faults.(*Node).intercept")
+	return trace
+}
+
+// traceOf lists the functions of this module in a stack trace, innermost first.
+func traceOf(stack string) string {
 	var frames []string
-	for _, match := range ownFrame.FindAllStringSubmatch(trace, -1) {
+	for _, match := range ownFrame.FindAllStringSubmatch(stack, -1) {
 		frames = append(frames, match[1]+match[2])
 	}
 	return strings.Join(frames, " from ")
@@ -115,7 +124,7 @@ func installFilter() (listener int, _ error) {
 }
 
 // supervise answers the filter's notifications until its thread has ended.
-func supervise(listener int, fails func() bool) {
+func supervise(listener int, fails func(notification) bool) {
 	defer unix.Close(listener) //nolint:errcheck // nothing is buffered
 	for {
 		events := []unix.PollFd{{Fd: int32(listener), Events: unix.POLLIN}}
@@ -130,7 +139,7 @@ func supervise(listener int, fails func() bool) {
 			continue
 		}
 		reply := response{id: request.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
-		if request.mayFail() && fails() {
+		if fails(request) {
 			reply = response{id: request.id, errno: -int32(unix.ENOMEM)}
 		}
 		ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&reply))
