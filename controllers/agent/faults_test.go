@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"testing"
 
@@ -8,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/events"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -24,5 +26,26 @@ func TestFailedRequestsOfTheStatusWriter(t *testing.T) {
 			WithObjects(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "worker", UID: "node"}}).Build()
 		w := statusWriter{client: run.Wrap(api, &v1alpha1.RealServerNodeList{}), events: events.NewFakeRecorder(10), node: "worker"}
 		return func() error { return w.write(t.Context(), nodeState{}) }
+	})
+}
+
+// withReliableLists keeps the many lists of a reconcile out of a sweep, because each run is slow.
+type withReliableLists struct {
+	client.Client
+	reliable client.Reader
+}
+
+func (c withReliableLists) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	return c.reliable.List(ctx, list, opts...)
+}
+
+func TestFailedRequestsOfTheGateWriter(t *testing.T) {
+	faulttest.Sweep(t, func(t *testing.T, run *faulttest.Run) func() error {
+		vs, service := serviceServer("first", "web", "web", "192.0.2.1")
+		// The gate of web must stay closed, because the pod is not an endpoint yet. That of db must open.
+		f := newFixture(t, pod("web", "web"), pod("db", "db"), vs, service)
+		api := withReliableLists{run.Wrap(f.api, &corev1.PodList{}), f.api}
+		f.controller.Client, f.controller.Live = api, api
+		return func() error { _, err := f.controller.Reconcile(t.Context(), request); return err }
 	})
 }

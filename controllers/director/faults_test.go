@@ -1,16 +1,20 @@
 package director
 
 import (
+	"bytes"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/faulttest"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
+	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
 )
 
 func TestFailedRequests(t *testing.T) {
@@ -46,4 +50,26 @@ func TestFailedRequests(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { faulttest.Sweep(t, scenario) })
 	}
+}
+
+func TestFailedRequestsOfGossipKeys(t *testing.T) {
+	faulttest.Sweep(t, func(t *testing.T, run *faulttest.Run) func() error {
+		// The key is random, so Sweep compares only the Secret's metadata.
+		secrets := &metav1.PartialObjectMetadataList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "SecretList"}}
+		api, director := newClient(t), &keyRecorder{}
+		keys := GossipKeys{Client: run.Wrap(api, secrets), Namespace: "lvs", Director: director}
+		return func() error {
+			for range 2 { // The new Secret causes the second reconcile.
+				if _, err := keys.Reconcile(t.Context(), reconcile.Request{}); err != nil {
+					return err
+				}
+			}
+			var secret corev1.Secret
+			err := api.Get(t.Context(), types.NamespacedName{Namespace: "lvs", Name: KeysSecret}, &secret)
+			if len(director.keys) != 1 || !bytes.Equal(keylist.Format(director.keys), secret.Data[KeysEntry]) {
+				t.Errorf("the director has %d keys, want the one in the Secret", len(director.keys))
+			}
+			return err
+		}
+	})
 }

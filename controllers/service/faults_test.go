@@ -64,6 +64,18 @@ func TestFailedRequests(t *testing.T) {
 		"allocate":      func(t *testing.T, run *faulttest.Run) func() error { return withService(t).settleWithFaults(run) },
 		"change a port": changing(func(s *corev1.Service) { s.Spec.Ports[0].Port = 8080 }),
 		"release":       changing(func(s *corev1.Service) { s.Spec.Type = corev1.ServiceTypeClusterIP }),
+		"drop the cleanup finalizer": func(t *testing.T, run *faulttest.Run) func() error {
+			s := withService(t)
+			s.edit("web", func(s *corev1.Service) { s.Finalizers = []string{"example.com/backup", cleanupFinalizer} })
+			s.settle("web")
+			if err := s.api.Delete(t.Context(), web("web")); err != nil {
+				t.Fatal(err)
+			}
+			// The other scenarios cover the release of the address.
+			api := run.Wrap(s.api, &corev1.ServiceList{})
+			s.controller.Client, s.controller.Live = api, api
+			return func() error { return s.controller.dropFinalizer(t.Context(), s.service("web")) }
+		},
 		"count": func(t *testing.T, run *faulttest.Run) func() error {
 			s := withService(t)
 			s.settle("web")
@@ -76,5 +88,24 @@ func TestFailedRequests(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) { faulttest.Sweep(t, scenario) })
+	}
+}
+
+// A failed dry run must not count as a mistake in the annotation, or cost the last good settings.
+func TestFailedRequestsOfBalancing(t *testing.T) {
+	for name, text := range map[string]string{"change": "scheduler: lc", "mistake": "mistake"} {
+		t.Run(name, func(t *testing.T) {
+			faulttest.Sweep(t, func(t *testing.T, run *faulttest.Run) func() error {
+				s := newFixture(t, "192.0.2.1")
+				s.create(web("web", balanced("scheduler: rr")))
+				s.settle("web")
+				s.edit("web", balanced(text))
+				operation := s.settleWithFaults(run)
+				// Each run is slow, so only the writes fail.
+				run.Reliable = append(run.Reliable, "get *v1.Service", "get *v1alpha1.VirtualServer", "get *v1.ClusterRoleBinding", "get *v1.ConfigMap",
+					"list *v1alpha1.DirectorPoolList", "list *v1alpha1.DirectorList", "list *v1.EndpointSliceList", "list *v1.ServiceList")
+				return operation
+			})
+		})
 	}
 }
