@@ -111,7 +111,16 @@ func (m *model) outageEnd(r Record, s Service) time.Duration {
 	if bound == 0 {
 		return 0
 	}
-	return m.deadline(r.Applied, max(bound, m.hindrance(r, bound)), m.hasDirector)
+	return m.deadline(r.Applied, max(bound, m.hindrance(r, bound)), func(t time.Duration) bool {
+		return m.hasDirector(t) && !m.pausesHideLoss(r, t)
+	})
+}
+
+// pausesHideLoss reports whether a director that receives no frames keeps pausing. Its heartbeats still arrive, so only
+// its own probes can show the fault, and the silence of a probe that spans a pause proves nothing.
+func (m *model) pausesHideLoss(loss Record, t time.Duration) bool {
+	lasts := loss.is(LoseInbound) && loss.hits(Directors...) && t < loss.Undone
+	return lasts && m.during(at(t), func(r Record) bool { return r.is(ShortPauses) && r.hits(loss.Hosts...) })
 }
 
 // knowsPodsOf returns whether an agent and the directors can learn the state of a node's pods, which only the API server reports.

@@ -40,7 +40,7 @@ const (
 	Pause     Kind = "pause"
 	Stall     Kind = "stall" // The process runs for 40 ms every 3.5 s.
 	CrashLoop Kind = "crash-loop"
-	// ShortPauses stops the process for 160 ms of every 300 ms. That extends no bound.
+	// ShortPauses stops the process for 160 ms of every 300 ms. That extends no bound, except in pausesHideLoss.
 	ShortPauses Kind = "short-pauses"
 )
 
