@@ -15,8 +15,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/director"
+	"github.com/lvs-operator/lvs-operator/internal/director/observe/webhook"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/platform/notify"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -26,10 +28,19 @@ type nodeKernel struct{ director.NodeKernel }
 func (nodeKernel) Egress(context.Context) ([]netstate.EgressReturn, error)    { return nil, nil }
 func (nodeKernel) SetTranslation(context.Context, netstate.Translation) error { return nil }
 
+// newIdleCluster has a director, but no API server.
+func newIdleCluster(log *slog.Logger) *cluster {
+	c := &cluster{changed: wakeup.NewSet[netstate.Key](), siteChanged: wakeup.NewSignal()}
+	c.webhook = webhook.New("lb-1", notified{c}, notify.New(log))
+	c.director = director.New(director.Config{Kernel: nodeKernel{}, Cluster: c, Listener: c, Log: log})
+	c.plans = c.director.Plans
+	return c
+}
+
 func TestHealthEndpoints(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
-	idle := director.New(director.Config{Kernel: nodeKernel{}, Log: log})
-	joined := director.New(director.Config{Kernel: nodeKernel{}, Log: log, Changed: func(netstate.Key) {}, SiteChanged: func() {}})
+	idle := newIdleCluster(log).director
+	joined := newIdleCluster(log).director
 	joined.Join(state.Pool{Name: "default"})
 	for name, tc := range map[string]struct {
 		director *director.Director
@@ -57,8 +68,7 @@ func TestHealthEndpoints(t *testing.T) {
 
 func TestForwardDeliversEachChangedKeyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{changed: wakeup.NewSet[netstate.Key](), siteChanged: wakeup.NewSignal()}
-		c.director = director.New(director.Config{Kernel: nodeKernel{}, Cluster: c, Listener: c, Log: slog.New(slog.DiscardHandler)})
+		c := newIdleCluster(slog.New(slog.DiscardHandler))
 		go c.director.Plans.Run(t.Context()) // Stops the worker when the test ends.
 		const vips = 10000
 		for range 3 {

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // The conditions of IPv4 Services depend on the reason AnswersLost, and an IPv6 filter does not concern them.

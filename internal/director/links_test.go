@@ -95,7 +95,7 @@ func TestServerLinksSurviveRestart(t *testing.T) {
 				l.setUnavailable(tc.unavailable)
 				first.stop()
 				if tc.noCheckpoint {
-					if err := first.store.Remove(); err != nil {
+					if err := first.checkpoints.Remove(); err != nil {
 						t.Fatal(err)
 					}
 				}

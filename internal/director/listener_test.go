@@ -45,3 +45,12 @@ func newUnobserved(cfg Config) *Director {
 	cfg.Cluster, cfg.Listener, cfg.Log = o, o, slog.New(slog.DiscardHandler)
 	return New(cfg)
 }
+
+// statusListener replaces the method StatusChanged of a Listener.
+type statusListener struct {
+	Listener
+
+	changed func(netstate.Key)
+}
+
+func (l statusListener) StatusChanged(key netstate.Key) { l.changed(key) }

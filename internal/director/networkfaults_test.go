@@ -22,10 +22,10 @@ func TestNetworkFaultReachesTheStatusOfItsVIPs(t *testing.T) {
 				}
 				return []routetable.Refusal{{Node: vip1.Addr.Next(), Cause: "no such device"}}
 			}
-			c.Changed = func(key netstate.Key) {
+			c.Listener = statusListener{c.Listener, func(key netstate.Key) {
 				vipChanged.CompareAndSwap(false, key == vip1)
 				directorChanged.CompareAndSwap(false, key == netstate.Key{})
-			}
+			}}
 		})
 		p.Join(pool())
 		p.SetPeers(peers.Rank{}, nil)

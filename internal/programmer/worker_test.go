@@ -3,7 +3,6 @@ package programmer
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"maps"
 	"net/netip"
 	"slices"
@@ -22,97 +21,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
-
-// harness is a Worker with an in-memory kernel.
-type harness struct {
-	*Worker
-	healthyServers
-
-	t      *testing.T
-	fake   *kerneltest.Fake
-	faulty *kerneltest.Faulty
-
-	mu       sync.Mutex
-	statuses map[netip.Addr]health.Status
-	notified []netstate.Key
-	// peer returns the active director's results. It may be nil.
-	peer func(plan.Desired) PeerStatuses
-}
-
-func newHarness(t *testing.T, fake *kerneltest.Fake) *harness {
-	t.Helper()
-	if err := fake.Prepare(t.Context(), kerneltest.ContractNode); err != nil {
-		t.Fatal(err)
-	}
-	b := &harness{t: t, fake: fake, faulty: kerneltest.NewFaulty(fake, errBroken), statuses: map[netip.Addr]health.Status{}}
-	b.Worker = New(Config{Kernel: b.faulty, Servers: b, Listener: b, Log: slog.New(slog.DiscardHandler)})
-	return b
-}
-
-func (b *harness) Report(p health.Probe) health.Report {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return health.Report{Status: b.statuses[p.Target.Addr]}
-}
-
-func (b *harness) PeerStatuses(desired plan.Desired) PeerStatuses {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.peer == nil {
-		return PeerStatuses{}
-	}
-	return b.peer(desired)
-}
-
-func (b *harness) VIPChanged(key netstate.Key) {
-	checkIndex(b.t, b.Store)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.notified = append(b.notified, key)
-}
-
-func (b *harness) setPeer(peer func(plan.Desired) PeerStatuses) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.peer = peer
-}
-
-// useKernel replaces the kernel. Call it before run.
-func (b *harness) useKernel(k Kernel) { b.kernel, b.reconciler.kernel = k, k }
-
-// unready returns the keys that AnyUnready counts.
-func (b *harness) unready() []netstate.Key {
-	if !b.AnyUnready() {
-		return nil
-	}
-	b.Worker.mu.Lock()
-	defer b.Worker.mu.Unlock()
-	return b.Store.list(b.settings.unready())
-}
-
-// run starts the worker until the test ends. It must be called in a synctest bubble.
-func (b *harness) run(t *testing.T) {
-	t.Helper()
-	ctx, end := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	running.Go(func() { b.Run(ctx) })
-	t.Cleanup(func() { end(); running.Wait(); checkIndex(t, b.Store) })
-	synctest.Wait()
-}
-
-func (b *harness) setHealth(server netip.Addr, status health.Status) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.statuses[server] = status
-}
-
-func (b *harness) takeNotifications() []netstate.Key {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	notified := b.notified
-	b.notified = nil
-	return notified
-}
 
 var errBroken = errors.New("broken")
 
