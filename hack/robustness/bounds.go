@@ -48,6 +48,11 @@ func (m *model) allowedOutages(s Service) periods {
 		}
 		all = append(all, period{gap.from, m.deadline(gap.to, bound, m.hasDirector)})
 	}
+	if m.noRouter {
+		for _, split := range m.when(m.restartedWhileCutOff) {
+			all = append(all, period{split.from, m.deadline(split.to, electionBound, m.hasDirector)})
+		}
+	}
 	for _, alone := range m.when(m.onlyDeafDirectorRuns) {
 		all = append(all, period{alone.from, alone.to + longElectionBound})
 	}

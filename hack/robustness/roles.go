@@ -100,7 +100,8 @@ func (m *model) linked(host string, t time.Duration) bool {
 // checkAnnouncers reports each time that the router's side has no announcer, or several, for too long.
 func (m *model) checkAnnouncers(report *Report) {
 	decidable := func(t time.Duration) bool {
-		return m.hasDirector(t) && (!m.noRouter || !m.during(at(t), Record.Separates))
+		hasTwoSides := m.during(at(t), Record.Separates) || m.restartedWhileCutOff(t)
+		return m.hasDirector(t) && (!m.noRouter || !hasTwoSides)
 	}
 	for _, gap := range m.when(func(t time.Duration) bool { return t >= m.start && len(m.serving(t)) == 0 }) {
 		if gap.to-gap.from > observableBound {
