@@ -202,22 +202,22 @@ type keyEvent = event.TypedGenericEvent[netstate.Key]
 
 // setup adds the controllers to a manager.
 func (c *cluster) setup(mgr manager.Manager) error {
-	sites := make(chan keyEvent, 1)
-	servers := make(chan keyEvent, 64)
-	own := make(chan keyEvent, 1)
-	terms := make(chan keyEvent, 1)
+	toPlanner := make(chan keyEvent, 1)
+	toServerStatus := make(chan keyEvent, 64)
+	toDirectorStatus := make(chan keyEvent, 1)
+	toAlive := make(chan keyEvent, 1)
 	if err := mgr.Add(manager.RunnableFunc(func(ctx context.Context) error {
-		c.forward(ctx, sites, servers, own, terms)
+		c.dispatchChanges(ctx, toPlanner, toServerStatus, toDirectorStatus, toAlive)
 		return nil
 	})); err != nil {
 		return fmt.Errorf("adding the director's event source: %w", err)
 	}
-	workloads, err := virtualserver.NewShared(mgr)
+	shared, err := virtualserver.NewShared(mgr)
 	if err != nil {
 		return err
 	}
 	planner := &virtualserver.Planner{
-		Live: c.live, Director: vipAdapter{c}, Shared: workloads, SiteChanged: sites,
+		Live: c.live, Director: vipAdapter{c}, Shared: shared, SiteChanged: toPlanner,
 	}
 	recorder := notifyingRecorder{mgr.GetEventRecorder("lvs-director"), c}
 	setups := []interface{ SetupWithManager(manager.Manager) error }{
@@ -235,15 +235,15 @@ func (c *cluster) setup(mgr manager.Manager) error {
 			Reader: mgr.GetClient(), Live: c.live, Namespace: c.options.namespace, Set: c.director.SetBGPPasswords,
 		},
 		&directorcontroller.Reporter{
-			Client: mgr.GetClient(), Live: c.live, Node: c.options.node, Director: member{c}, Changed: own, Events: recorder, Now: time.Now,
+			Client: mgr.GetClient(), Live: c.live, Node: c.options.node, Director: member{c}, Changed: toDirectorStatus, Events: recorder, Now: time.Now,
 		},
 		&directorcontroller.Alive{
-			Client: mgr.GetClient(), Node: c.options.node, Director: vipAdapter{c}, Changed: terms, Now: time.Now,
+			Client: mgr.GetClient(), Node: c.options.node, Director: vipAdapter{c}, Changed: toAlive, Now: time.Now,
 		},
 		planner,
 		&virtualserver.Reporter{
-			Client: mgr.GetClient(), Director: vipAdapter{c}, Busy: c.busy, Changed: servers,
-			Shared: workloads, Events: recorder, Now: time.Now,
+			Client: mgr.GetClient(), Director: vipAdapter{c}, Busy: c.busy, Changed: toServerStatus,
+			Shared: shared, Events: recorder, Now: time.Now,
 		},
 	}
 	for _, s := range setups {
@@ -313,9 +313,10 @@ func (c *cluster) SiteChanged() { c.siteChanged.Notify() }
 // Repaired counts a repair, and records an event for it.
 func (c *cluster) Repaired(what string) { c.repairs.Report(what) }
 
-// forward turns the director's changes into controller events until ctx ends.
-func (c *cluster) forward(ctx context.Context, sites, servers, own, terms chan<- keyEvent) {
-	var all netstate.Key
+// dispatchChanges turns the director's changes into controller events until ctx ends.
+func (c *cluster) dispatchChanges(ctx context.Context, toPlanner, toServerStatus, toDirectorStatus, toAlive chan<- keyEvent) {
+	// From the director, the zero Key stands for its own status. A controller takes it for all of its objects.
+	var thisDirector, all netstate.Key
 	send := func(to chan<- keyEvent, key netstate.Key) {
 		select {
 		case <-ctx.Done():
@@ -328,27 +329,27 @@ func (c *cluster) forward(ctx context.Context, sites, servers, own, terms chan<-
 		case <-ctx.Done():
 			return
 		case <-c.siteChanged:
-			send(sites, all)
+			send(toPlanner, all)
 			continue
 		case <-c.changed.Signal:
 		}
 		keys := c.changed.Take()
-		if _, ok := keys[all]; ok {
-			delete(keys, all)
-			send(own, all)
+		if _, ok := keys[thisDirector]; ok {
+			delete(keys, thisDirector)
+			send(toDirectorStatus, all)
 			// A peer can die without a change in any role, as a standby does.
-			send(terms, all)
+			send(toAlive, all)
 		}
 		if current := c.director.Roles(); !slices.Equal(current, roles) {
 			// Everything that only a leader reports must be reconciled again.
 			roles = current
-			send(servers, all)
-			send(terms, all)
+			send(toServerStatus, all)
+			send(toAlive, all)
 		}
 		for key := range keys {
-			send(servers, key)
+			send(toServerStatus, key)
 			if slices.Contains(c.director.Gateways(), key.Addr) {
-				send(own, all)
+				send(toDirectorStatus, all)
 			}
 		}
 	}

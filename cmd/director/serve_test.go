@@ -66,7 +66,7 @@ func TestHealthEndpoints(t *testing.T) {
 	}
 }
 
-func TestForwardDeliversEachChangedKeyOnce(t *testing.T) {
+func TestDispatchDeliversEachChangedKeyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newIdleCluster(slog.New(slog.DiscardHandler))
 		go c.director.Plans.Run(t.Context()) // Stops the worker when the test ends.
@@ -78,7 +78,7 @@ func TestForwardDeliversEachChangedKeyOnce(t *testing.T) {
 			}
 		}
 		sites, servers, own, terms := make(chan keyEvent, 3), make(chan keyEvent, 3*vips), make(chan keyEvent, 3), make(chan keyEvent, 3)
-		go c.forward(t.Context(), sites, servers, own, terms)
+		go c.dispatchChanges(t.Context(), sites, servers, own, terms)
 		synctest.Wait()
 		if len(sites) != 0 || len(servers) != vips || len(own) != 1 || len(terms) != 1 {
 			t.Errorf("events: %d sites, %d servers, %d own, %d terms; want 0, %d, 1, 1", len(sites), len(servers), len(own), len(terms), vips)

@@ -26,7 +26,8 @@ import (
 // not change a check's status, so it causes no event.
 const startupPollInterval = time.Second
 
-// LastHop is the nftables table that forwards traffic from directors to the node's pods.
+// LastHop is the nftables table that forwards traffic from directors to the node's pods. In the agent,
+// podegress.Tracker adds the egress rules, a repairer keeps a copy, and lasthop.LastHop writes the table.
 type LastHop interface {
 	// Set replaces the table's contents. It does nothing if they are unchanged.
 	Set(context.Context, netstate.LastHop) error
@@ -135,7 +136,7 @@ func (f *Forwarder) sync(
 	}
 	egressWait, egressErr := f.Egress.updateGrants(ctx, forEgress, readOnce, f.Now())
 	guardWait, guardErr := f.removals.delay(ctx, in, f.last.applied, &next, planLive, f.Now())
-	hop, tunneled, lingerWait := f.former.linger.update(f.last.applied, next, f.Now())
+	hop, tunneled, lingerWait := f.former.linger.buildTable(f.last.applied, next, f.Now())
 	if err := f.addFormerPods(ctx, cache, in, next, &hop); err != nil {
 		return 0, err
 	}
@@ -172,7 +173,8 @@ func (f *Forwarder) pollMonitors(ctx context.Context, next nodeplan.Plan) {
 	}
 }
 
-// addFormerPods adds what only conntrack needs to a table.
+// An open flow can outlive its pod's place in the rules. addFormerPods therefore adds the addresses of deleted pods, of
+// remote endpoints and of the node, from which the table's writer decides which conntrack entries to delete.
 func (f *Forwarder) addFormerPods(
 	ctx context.Context, cache client.Reader, in *inputs, next nodeplan.Plan, hop *netstate.LastHop,
 ) (err error) {

@@ -61,7 +61,8 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 		Watches(&corev1.Namespace{}, all, builder.WithPredicates(predicate.LabelChangedPredicate{})).
 		Watches(&corev1.Node{}, all, builder.WithPredicates(changed(func(node *corev1.Node) any { return versionless(node.DeepCopy()) }))).
 		Watches(&v1alpha1.Director{}, all, builder.WithPredicates(changed(directorInputs))).
-		// Every change of the status is verified, but only its addresses are an input.
+		// Another writer can change the RealServerNode, so each update causes a reconcile that checks the status. Plans
+		// depend only on its addresses and networks, so only the second watch invalidates the cached inputs.
 		Watches(&v1alpha1.RealServerNode{}, handler.Funcs{UpdateFunc: func(_ context.Context, _ event.UpdateEvent, q queue) { enqueue(q) }}).
 		Watches(&v1alpha1.RealServerNode{}, all, builder.WithPredicates(changed(func(node *v1alpha1.RealServerNode) any {
 			return []any{node.Status.Addresses, node.Status.UnnumberedNetworks}

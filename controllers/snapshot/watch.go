@@ -80,6 +80,7 @@ func Sources[request comparable](
 	from := func(informers cache.Cache, kind client.Object) source.TypedSource[request] {
 		return source.TypedKind[client.Object, request](informers, kind, h)
 	}
+	// VirtualServers and RealServerNodes share an informer cache with the workloads.
 	return []source.TypedSource[request]{
 		from(c.Workloads.cache, &v1alpha1.VirtualServer{}),
 		from(c.Workloads.cache, &v1alpha1.RealServerNode{}),

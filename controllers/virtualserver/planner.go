@@ -120,7 +120,7 @@ func (p *Planner) enqueue(affected snapshot.Affected, queue keyQueue) {
 		if affected.Pool == pool {
 			queue.Add(allKeys)
 		}
-		p.Shared.plans.notify(p.Shared.cluster.Servers.Names(func(name string) bool { return name == affected.Pool }))
+		p.Shared.plans.queueStatuses(p.Shared.cluster.Servers.Names(func(name string) bool { return name == affected.Pool }))
 	}
 	// Nothing is queued until the site is known. The first site then plans all keys.
 	for _, key := range affected.Keys.In(pool) {
@@ -157,7 +157,7 @@ func (p *Planner) planAll(ctx context.Context, site Site) (reconcile.Result, err
 	}
 	cluster := p.Shared.cluster
 	// VirtualServers of a missing pool get no plan, but they need a status.
-	p.Shared.plans.notify(cluster.Servers.Names(func(pool string) bool { return cluster.Pool(pool) == nil }))
+	p.Shared.plans.queueStatuses(cluster.Servers.Names(func(pool string) bool { return cluster.Pool(pool) == nil }))
 	return p.planEach(ctx, site, slices.Concat(cluster.Servers.VIPs(site.Pool), plan.GatewayKeys(cluster.Pool(site.Pool)), p.Director.Keys()))
 }
 
@@ -292,14 +292,14 @@ func (p *Planner) plan(ctx context.Context, site Site, key netstate.Key) (progre
 	// Store the plan first, so that the reporter finds it when the director signals the outcome.
 	p.Shared.plans.set(key, result)
 	if p.Shared.plans.blockers.update(key, result.desired) {
-		p.Shared.plans.notify(p.Shared.cluster.Servers.Names(nil))
+		p.Shared.plans.queueStatuses(p.Shared.cluster.Servers.Names(nil))
 	}
 	if result.desired.Empty() {
 		p.Director.Remove(key)
 	} else {
 		p.Director.Program(result.desired)
 	}
-	p.Shared.plans.notify(namesOf(before.versions, result.versions))
+	p.Shared.plans.queueStatuses(namesOf(before.versions, result.versions))
 	return planned, nil
 }
 

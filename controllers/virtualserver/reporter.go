@@ -95,7 +95,7 @@ func (r *Reporter) SetupWithManager(mgr manager.Manager) error {
 		WithOptions(controller.Options{MaxConcurrentReconciles: maxConcurrentWrites}).
 		WatchesRawSource(snapshot.VirtualServers(r.Shared.cluster, &handler.TypedEnqueueRequestForObject[*v1alpha1.VirtualServer]{})).
 		WatchesRawSource(source.TypedFunc[reconcile.Request](func(_ context.Context, queue requestQueue) error {
-			r.Shared.plans.setListener(func(names []types.NamespacedName) { enqueue(queue, names, 0) })
+			r.Shared.plans.setReporterQueue(func(names []types.NamespacedName) { enqueue(queue, names, 0) })
 			return nil
 		})).
 		WatchesRawSource(source.TypedChannel(r.Changed, handler.TypedFuncs[netstate.Key, reconcile.Request]{
@@ -129,7 +129,7 @@ func (r *Reporter) serversOf(key netstate.Key) []types.NamespacedName {
 // Reconcile writes this director's part of the status of one VirtualServer, if a write is due.
 func (r *Reporter) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 	if request.NamespacedName == allServers {
-		r.Shared.plans.notify(r.Shared.cluster.Servers.Names(nil))
+		r.Shared.plans.queueStatuses(r.Shared.cluster.Servers.Names(nil))
 		return reconcile.Result{}, nil
 	}
 	if err := r.writeRanges(ctx, request.NamespacedName); err != nil {
@@ -187,18 +187,18 @@ func (r *Reporter) decide(ctx context.Context, name types.NamespacedName) (*dueS
 		r.setState(name, before)
 		return nil, reconcile.Result{RequeueAfter: wait}, nil
 	}
-	// A new term writes every status, whatever the cache shows. The cache can be a minute behind
-	// after an API server outage, and show what this director wrote before another one was active.
-	// The first term of a process trusts its fresh cache, so a restart writes only what has
-	// changed.
-	first := !maps.Equal(before.terms, owned.terms)
-	if (!first || before.terms == nil) && !owned.needsWrite(vs, desired) {
+	// After an API server outage, the cache can be a minute old, and show a status that another director has since
+	// replaced. A director that becomes active again therefore writes every status. A new process has a fresh cache,
+	// so it writes only the statuses that differ.
+	termChanged := !maps.Equal(before.terms, owned.terms)
+	trustsCache := !termChanged || before.terms == nil
+	if trustsCache && !owned.needsWrite(vs, desired) {
 		before.terms = owned.terms
 		before.routineSince = time.Time{}
 		r.setState(name, before)
 		return nil, reconcile.Result{}, nil
 	}
-	if next := r.schedule(vs, desired, first, &before); next.RequeueAfter > 0 {
+	if next := r.schedule(vs, desired, termChanged, &before); next.RequeueAfter > 0 {
 		r.setState(name, before)
 		return nil, next, nil
 	}

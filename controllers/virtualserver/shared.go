@@ -153,14 +153,14 @@ func (p *planStore) currentSite() Site {
 	return p.site
 }
 
-func (p *planStore) setListener(listener func([]types.NamespacedName)) {
+func (p *planStore) setReporterQueue(listener func([]types.NamespacedName)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.listener = listener
 }
 
-// notify passes VirtualServers whose status may have changed to the listener.
-func (p *planStore) notify(names []types.NamespacedName) {
+// queueStatuses passes VirtualServers whose status may have changed to the queue of the Reporter, once that has started.
+func (p *planStore) queueStatuses(names []types.NamespacedName) {
 	p.mu.Lock()
 	listener := p.listener
 	p.mu.Unlock()

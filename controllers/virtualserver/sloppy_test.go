@@ -27,7 +27,7 @@ func TestMaglevReportsTheLimitOfAnotherVirtualServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	var queued []types.NamespacedName
-	shared.plans.setListener(func(names []types.NamespacedName) { queued = append(queued, names...) })
+	shared.plans.setReporterQueue(func(names []types.NamespacedName) { queued = append(queued, names...) })
 
 	for _, limit := range []*v1alpha1.ConnectionLimit{{PerSecond: 100}, nil} {
 		queued = nil

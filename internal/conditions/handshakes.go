@@ -25,8 +25,8 @@ var handshakeReasons = []struct {
 	{metav1.ConditionUnknown, v1alpha1.ReasonClientsUnanswered, "although clients keep trying; if they should have access, " + handshakeCauses},
 }
 
-// handshakesComplete must follow Ready, which has the better explanation unless it is True. The condition is
-// absent without a failure, so ordinary traffic causes no write.
+// If Ready is not True, it already explains why connections fail. handshakesComplete therefore runs after Ready is set.
+// It adds its condition only while a port fails, so ordinary traffic causes no write.
 func (s *conditionSet) handshakesComplete(in Outcome) {
 	if !meta.IsStatusConditionTrue(s.conditions, v1alpha1.ConditionReady) {
 		return

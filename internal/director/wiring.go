@@ -52,10 +52,7 @@ func newSession(sh *shared, pool state.Pool, restored *checkpoint.Checkpoint) *s
 // wireForwarding creates the parts that act on this director's roles.
 func (s *session) wireForwarding(restored *checkpoint.Checkpoint) {
 	worker := s.Plans.Worker
-	byL2 := func(key netstate.Key) bool {
-		return worker.Store.MayAnnounce(key) && !s.env.View().Pool.BGP.RangeOf(key.Addr).NoL2
-	}
-	s.vips = advertise.NewTable(len(s.env.View().Groups), byL2, s.cfg.Listener.StatusChanged)
+	s.vips = advertise.NewTable(len(s.env.View().Groups), s)
 	s.vips.Sync(worker.Store.Announceable()...)
 	s.relay = handoff.NewRelay(s.env, s.cfg.Kernel, worker, worker.Store.Schedulers, func() bool { return s.Plans.Planned(s.name) })
 	for _, key := range worker.Store.Keys() {
@@ -81,6 +78,14 @@ func (s *session) wireForwarding(restored *checkpoint.Checkpoint) {
 		Urgent:       &s.Urgent,
 	})
 }
+
+// MayAnnounce implements advertise.Director.
+func (s *session) MayAnnounce(key netstate.Key) bool {
+	return s.Plans.Store.MayAnnounce(key) && !s.env.View().Pool.BGP.RangeOf(key.Addr).NoL2
+}
+
+// StatusChanged implements advertise.Director.
+func (s *session) StatusChanged(key netstate.Key) { s.cfg.Listener.StatusChanged(key) }
 
 // wireLiveness creates the parts of the liveness loop.
 func (s *session) wireLiveness(restored []checkpoint.Group) {

@@ -53,7 +53,7 @@ type Kernel interface {
 }
 
 // Servers reports the condition of real servers, which decides their weights. The Worker calls it in every
-// reconcile, without locks, so it must not block. When a result changes, its owner must call Worker.Enqueue.
+// reconcile, without locks, so it must not block. When a result changes, its owner must call Worker.HealthChanged.
 type Servers interface {
 	// Report returns the result of a health check.
 	Report(health.Probe) health.Report

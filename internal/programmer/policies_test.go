@@ -20,7 +20,7 @@ import (
 // changeHealth sets a server's health and waits for the reconcile.
 func (b *harness) changeHealth(server netip.Addr, status health.Status) {
 	b.setHealth(server, status)
-	b.Enqueue(vip1)
+	b.HealthChanged(vip1)
 	synctest.Wait()
 }
 

@@ -198,7 +198,8 @@ func (j *job) setStages(have, want netstate.State, diff []netstate.Op) {
 		case j.entry.phase != planned || j.entry.confirmed || j.hasGateway(have):
 			ops = append(ops, op)
 		case isGuard && netstate.Pauses(have, want, guard.Entry):
-			// Without the API server, this entry is the only proof that the service may be restored.
+			// This operation would remove a guard entry while its service changes. A plan from the checkpoint may restore a
+			// deleted service only if that entry exists, so the operation is skipped.
 		case safeUnconfirmed(op, have):
 			ops = append(ops, op)
 		default:

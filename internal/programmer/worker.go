@@ -227,8 +227,8 @@ func (w *Worker) Leave(key netstate.Key) {
 	}
 }
 
-// Enqueue reconciles a key after a health change, and notifies the Listener even if the outcome is the same.
-func (w *Worker) Enqueue(key netstate.Key) {
+// HealthChanged reconciles a key after a health change, and notifies the Listener even if the outcome is the same.
+func (w *Worker) HealthChanged(key netstate.Key) {
 	if w.Store.requestNotification(key) {
 		w.enqueue(key)
 	}

@@ -386,12 +386,12 @@ func TestOnlyChangesAreNotified(t *testing.T) {
 		if notified := b.takeNotifications(); len(notified) > 0 {
 			t.Errorf("notifications without a change = %v", notified)
 		}
-		// Enqueue causes a notification even if the kernel does not change.
-		b.Enqueue(vip1)
-		b.Enqueue(vip2)
+		// HealthChanged causes a notification even if the kernel does not change.
+		b.HealthChanged(vip1)
+		b.HealthChanged(vip2)
 		synctest.Wait()
 		if notified := b.takeNotifications(); !slices.Equal(notified, []netstate.Key{vip1}) {
-			t.Errorf("notifications after Enqueue = %v, want vip1", notified)
+			t.Errorf("notifications after HealthChanged = %v, want vip1", notified)
 		}
 	})
 }

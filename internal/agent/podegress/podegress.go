@@ -21,6 +21,10 @@ const (
 	// fastInterval applies while pods start or end. A runtime needs longer to pass an address to another pod and start it.
 	fastInterval = 200 * time.Millisecond
 	slowInterval = time.Second
+
+	// A new pod can open connections before the agent knows its address. While a selected pod has no known address, the
+	// node therefore drops external connections from unknown pod addresses. That rule is called the gate.
+
 	// gateLifetime is how long the gate stays closed after the agent has stopped.
 	gateLifetime = 10 * time.Second
 	// gateLimit is how long a pod may close the gate while the runtime is unavailable. Other pods then wait for their
@@ -108,7 +112,8 @@ func (t *Tracker) interval() time.Duration {
 	}
 }
 
-// list takes a runtime without sandboxes for the wrong one, because the agent itself runs in a pod.
+// The agent itself runs in a pod, so the node's runtime has at least one sandbox. An empty list means that the agent has
+// reached another runtime, and list does not mark that result as current.
 func (t *Tracker) list(ctx context.Context) egress.Runtime {
 	sandboxes, err := t.runtime.Sandboxes(ctx, func(string, string) bool { return true })
 	listed := egress.Runtime{Current: err == nil && len(sandboxes) > 0}

@@ -1,6 +1,7 @@
 // Package pods configures the pods of one node as real servers for direct routing. It adds VIPs to
 // lo and sets the ARP sysctls in each pod's network namespace, repairs both, and restores the
-// namespace when its last VIP expires. It does not use the Kubernetes API.
+// namespace when its last VIP expires. It does not use the Kubernetes API. Package
+// controllers/agent decides which pods get a VIP, and how long a removed one stays.
 //
 // Start with Agent. Agent.Run matches the desired pods to the container runtime's sandboxes, and
 // runs one worker for each namespace.
@@ -57,12 +58,14 @@ type Options struct {
 	Log     *slog.Logger
 }
 
-// Defaults. DefaultLinger applies to VIPs that a previous process added and that are not desired.
+// Defaults of Options.
 const (
 	DefaultInterval = 10 * time.Second
 	DefaultPoll     = 3 * time.Second
-	DefaultLinger   = 90 * time.Second
 )
+
+// AdoptedLinger is how long a VIP stays that a previous process added and that is not desired.
+const AdoptedLinger = 90 * time.Second
 
 // hostKey stands for the node's namespace in maps that are keyed by sandbox ID.
 const hostKey = ""

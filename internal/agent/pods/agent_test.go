@@ -342,7 +342,7 @@ func TestRestartAdoptsState(t *testing.T) {
 		})
 
 		p.SetDesired([]podstate.Pod{pod("a", vip1)})
-		after(pods.DefaultLinger - 2*time.Second)
+		after(pods.AdoptedLinger - 2*time.Second)
 		p.expectReports(t, complete("a", "s1", podIP1, vip1), complete("b", "s2", podIP2, vip1))
 		n.onRemoval(nil)
 		after(2 * time.Second)
@@ -368,7 +368,7 @@ func TestHostNetworkPodsShareVIPs(t *testing.T) {
 
 		p = n.start(t)
 		p.SetDesired(nil)
-		after(pods.DefaultLinger + time.Second)
+		after(pods.AdoptedLinger + time.Second)
 		n.expectRestored(t, "")
 	})
 }
@@ -398,7 +398,7 @@ func TestNamespaceIsManagedUntilRestored(t *testing.T) {
 		p.expectManaged(t, "no longer desired", 2, true)
 
 		n.with(func() { n.namespaces[netnsOf("s1")].broken = true })
-		after(pods.DefaultLinger)
+		after(pods.AdoptedLinger)
 		n.expectRestored(t, "")
 		p.expectReports(t)
 		p.expectManaged(t, "one restore fails", 1, true)

@@ -252,7 +252,7 @@ func (m *model) replay(history []step) {
 	})
 	m.events.Notify()
 	m.setDesired(step{})
-	after(time.Minute + pods.DefaultLinger)
+	after(time.Minute + pods.AdoptedLinger)
 	m.checkReports("in the end")
 	m.with(func() {
 		for path, ns := range m.namespaces {

@@ -61,7 +61,7 @@ func TestPodWithOwnStackGetsNoVIP(t *testing.T) {
 			!strings.Contains(reports[0].Problem, "own network stack") {
 			t.Errorf("Reports() = %+v, %v", reports, err)
 		}
-		after(linger + pods.DefaultLinger)
+		after(linger + pods.AdoptedLinger)
 		n.expectRestored(t, "s1")
 	})
 }
@@ -144,10 +144,10 @@ func TestUnavailableRuntimeKeepsHostNetworkVIPs(t *testing.T) {
 		p.SetDesired(nil)
 		after(time.Second)
 		n.with(func() { n.down = errors.New("connection refused") })
-		after(pods.DefaultLinger / 2)
+		after(pods.AdoptedLinger / 2)
 		n.onRemoval(func(_ string, vip netip.Addr) { t.Errorf("%s was removed", vip) })
 		p.SetDesired([]podstate.Pod{onHost(pod("a", vip1))})
-		after(2 * pods.DefaultLinger)
+		after(2 * pods.AdoptedLinger)
 		n.expectVIPs(t, "", vip1)
 		n.with(func() { n.down = nil })
 		after(pods.DefaultPoll + time.Second)

@@ -41,7 +41,7 @@ func (s *vipSet) adopt(vips []netip.Addr, now time.Time) {
 		_, desired := s.desired[addr]
 		_, lingering := s.lingering[addr]
 		if !desired && !lingering {
-			s.lingering[addr] = now.Add(DefaultLinger)
+			s.lingering[addr] = now.Add(AdoptedLinger)
 		}
 	}
 }

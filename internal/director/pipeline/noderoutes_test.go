@@ -59,7 +59,7 @@ func TestPruningKeepsRouteOfPlanInProgress(t *testing.T) {
 	}
 	node := netip.MustParseAddr("192.0.2.31")
 	routes := map[netip.Addr]netip.Addr{netstate.DeliveryAddress(node): node}
-	m.apply(plan.Desired{Stored: plan.Stored{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.200")}, Nodes: routes}})
+	m.AddressFree(plan.Desired{Stored: plan.Stored{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.200")}, Nodes: routes}})
 	pruning.Wait()
 	if !maps.Equal(kernel.routes, routes) {
 		t.Errorf("routes = %v, want %v", kernel.routes, routes)
@@ -76,13 +76,13 @@ func TestRoutesReturnWithThePool(t *testing.T) {
 	desired := plan.Desired{Stored: plan.Stored{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.200")}, Nodes: routes}}
 	for range 2 {
 		m.SetPool("default")
-		m.apply(desired)
+		m.AddressFree(desired)
 		if !maps.Equal(kernel.routes, routes) {
 			t.Errorf("routes = %v, want %v", kernel.routes, routes)
 		}
 		m.SetPool("")
 		m.Reset()
-		m.apply(desired)
+		m.AddressFree(desired)
 		clear(kernel.routes)
 	}
 }

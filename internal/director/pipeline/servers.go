@@ -40,7 +40,7 @@ func (m *Manager) healthChanged(owner string) {
 	case held:
 		m.cfg.Director.VIPChanged(netstate.Key{Addr: addr})
 	default:
-		m.Worker.Enqueue(netstate.Key{Addr: addr})
+		m.Worker.HealthChanged(netstate.Key{Addr: addr})
 	}
 }
 
@@ -48,7 +48,7 @@ func (m *Manager) newDetector() *passive.Detector {
 	return passive.New(passive.Config{
 		Kernel: m.cfg.Handshakes, Enabled: m.Store.Ejects, Services: m.ejectableAt, Report: m.Report, Probe: passive.Probe,
 		SharedPoll: m.cfg.Director.PollHandshakes, Log: m.cfg.Log,
-		Changed: func(server netstate.DestinationKey, _ error) { m.Worker.Enqueue(server.Service.Key) },
+		Changed: func(server netstate.DestinationKey, _ error) { m.Worker.HealthChanged(server.Service.Key) },
 	})
 }
 

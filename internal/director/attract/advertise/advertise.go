@@ -19,6 +19,9 @@ import (
 // Advertiser attracts traffic for VIPs to this director, by ARP and NDP on one interface.
 // It receives changes only. The election waits for Advertise, Hold and Drop, so they must neither
 // block nor call the Table.
+//
+// Each interface has up to two. That of package arppolicy passes the VIPs to announce.Announcer, which sends the
+// frames. arming.Armer prepares the kernel to answer when no process does.
 type Advertiser interface {
 	// Run advertises until ctx ends.
 	Run(ctx context.Context) error
@@ -33,10 +36,17 @@ type Advertiser interface {
 	Update(*state.View)
 }
 
+// Director is what a Table needs from the rest of the director.
+type Director interface {
+	// MayAnnounce reports whether a VIP is programmed, and its range permits ARP and NDP.
+	MayAnnounce(netstate.Key) bool
+	// StatusChanged is called without the lock for each newly advertised VIP, and with the zero Key for the director as a whole.
+	StatusChanged(netstate.Key)
+}
+
 // Table tracks the programmed VIPs of each group. It is safe for concurrent use.
 type Table struct {
-	programmed func(netstate.Key) bool
-	changed    func(netstate.Key)
+	director Director
 
 	mu sync.Mutex
 	// advertisers is replaced, never modified.
@@ -58,11 +68,9 @@ type group struct {
 	representatives map[string]netip.Addr
 }
 
-// NewTable returns an empty Table. The programmed function reports whether a VIP may be
-// advertised. The changed function is called without the lock for each newly advertised VIP, and
-// with the zero Key for the director as a whole.
-func NewTable(groups int, programmed func(netstate.Key) bool, changed func(netstate.Key)) *Table {
-	t := &Table{programmed: programmed, changed: changed, groups: make([]group, groups), placement: &netstate.Placement{}}
+// NewTable returns an empty Table.
+func NewTable(groups int, director Director) *Table {
+	t := &Table{director: director, groups: make([]group, groups), placement: &netstate.Placement{}}
 	for i := range t.groups {
 		t.groups[i] = group{vips: map[netip.Addr]string{}, representatives: map[string]netip.Addr{}}
 	}
@@ -117,7 +125,7 @@ func (t *Table) Sync(keys ...netstate.Key) {
 func (t *Table) sync(key netstate.Key) bool {
 	g := t.groupOf(key.Addr)
 	link, before := g.vips[key.Addr]
-	switch now := t.programmed(key); {
+	switch now := t.director.MayAnnounce(key); {
 	case now && !before:
 		link = t.placement.LinkOf(key.Addr)
 		g.add(key.Addr, link)
@@ -155,7 +163,7 @@ func (t *Table) SetLeader(number int, leader bool) {
 	t.mu.Unlock()
 	if advertised {
 		// Reporting each VIP would delay the election, and with it the announcements.
-		t.changed(netstate.Key{})
+		t.director.StatusChanged(netstate.Key{})
 	}
 }
 
@@ -171,10 +179,10 @@ func apply(a Advertiser, leader bool, vips ...netip.Addr) {
 
 func (t *Table) report(advertised []netip.Addr) {
 	if len(advertised) > 0 {
-		t.changed(netstate.Key{})
+		t.director.StatusChanged(netstate.Key{})
 	}
 	for _, vip := range advertised {
-		t.changed(netstate.Key{Addr: vip})
+		t.director.StatusChanged(netstate.Key{Addr: vip})
 	}
 }
 

@@ -27,8 +27,8 @@ func (l *callLog) Update(*state.View)      {}
 func TestTableDrivesEachAdvertiserWhileItRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := netstate.Key{Addr: statetest.VIP(0, 2)}, netstate.Key{Addr: statetest.VIP(1, 2)}
-		programmed := map[netstate.Key]bool{a: true}
-		table := NewTable(2, func(key netstate.Key) bool { return programmed[key] }, func(netstate.Key) {})
+		programmed := programmedVIPs{a: true}
+		table := NewTable(2, programmed)
 		table.Sync(a, b)
 		table.SetLeader(0, true)
 		if table.Advertises(a.Addr) {
@@ -60,3 +60,9 @@ func TestTableDrivesEachAdvertiserWhileItRuns(t *testing.T) {
 		}
 	})
 }
+
+// programmedVIPs is a Director.
+type programmedVIPs map[netstate.Key]bool
+
+func (p programmedVIPs) MayAnnounce(key netstate.Key) bool { return p[key] }
+func (programmedVIPs) StatusChanged(netstate.Key)          {}

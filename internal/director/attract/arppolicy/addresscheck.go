@@ -70,16 +70,21 @@ func (e AddressClaimed) Error() string {
 	return fmt.Sprintf("%s belongs to another host on the network, with the MAC address %s; it will be announced once that host releases it", e.VIP, e.MAC)
 }
 
-// AddressCheckConfig configures an AddressCheck. Exempt, Release and Hold run under its lock, which keeps
+// Pipeline receives the plans that an AddressCheck has examined. Its methods run under the check's lock, which keeps
 // the plans of a VIP in order.
+type Pipeline interface {
+	// InUse reports whether the director already has a VIP, which then needs no check.
+	InUse(netstate.Key) bool
+	// AddressFree receives a plan that may be programmed.
+	AddressFree(plan.Desired)
+	// AddressOccupied receives the plan of a VIP whose address another host has. If the plan has Holders, the VIP may
+	// have been programmed before, and must be withdrawn.
+	AddressOccupied(plan.Desired)
+}
+
+// AddressCheckConfig configures an AddressCheck.
 type AddressCheckConfig struct {
-	// Exempt reports whether a VIP needs no check because it is already in use.
-	Exempt func(netstate.Key) bool
-	// Release receives a plan that may be programmed.
-	Release func(plan.Desired)
-	// Hold receives the plan of a VIP whose address another host has. If the plan has Holders, the VIP may have
-	// been released before, and must be withdrawn.
-	Hold func(plan.Desired)
+	Pipeline Pipeline
 	// Node is this director's. NodeOf returns the director with a MAC address, or "".
 	Node   string
 	NodeOf func(ethernet.MAC) string
@@ -92,7 +97,8 @@ type AddressCheckConfig struct {
 // (RFC 5227, section 2.1). Standbys check too, so that a takeover needs no probe. It also waits
 // briefly for the VIP's first real server to be prepared.
 //
-// A released plan is probed for as long as it has Holders, because a dead holder may return with the address.
+// A node can report the VIP as its own address (plan.Desired.Holders), die, and return with that address. The check
+// therefore keeps probing such a VIP after it has been programmed.
 type AddressCheck struct {
 	cfg   AddressCheckConfig
 	added wakeup.Signal
@@ -119,8 +125,8 @@ func (c *AddressCheck) Submit(desired plan.Desired) {
 	due := held.update(desired)
 	switch {
 	case !held.owner.IsZero():
-		c.cfg.Hold(desired)
-	case held.released || !desired.Key.Addr.IsValid() || c.cfg.Exempt(desired.Key):
+		c.cfg.Pipeline.AddressOccupied(desired)
+	case held.released || !desired.Key.Addr.IsValid() || c.cfg.Pipeline.InUse(desired.Key):
 		c.release(held)
 	}
 	if due && c.held[desired.Key] != nil {
@@ -135,7 +141,7 @@ func (c *AddressCheck) release(held *heldPlan) {
 	if len(held.desired.Holders) == 0 {
 		delete(c.held, held.desired.Key)
 	}
-	c.cfg.Release(held.desired)
+	c.cfg.Pipeline.AddressFree(held.desired)
 }
 
 // Drop discards the held plan of a VIP.
@@ -360,7 +366,7 @@ func (c *AddressCheck) record(key netstate.Key, owner ethernet.MAC, err error) {
 		after = ethernet.MAC{}
 		c.release(held)
 	} else if after != before {
-		c.cfg.Hold(held.desired)
+		c.cfg.Pipeline.AddressOccupied(held.desired)
 	}
 	c.mu.Unlock()
 	switch {

@@ -24,8 +24,8 @@ func (failing) Ping(context.Context, netip.Addr) (replied, sent bool) { return f
 func startCheck(t *testing.T, err error, desired plan.Desired) (*AddressCheck, *atomic.Bool) {
 	var released atomic.Bool
 	c := NewAddressCheck(AddressCheckConfig{
-		Exempt: func(netstate.Key) bool { return false }, Release: func(plan.Desired) { released.Store(true) },
-		Changed: func(netstate.Key) {}, Log: slog.New(slog.DiscardHandler),
+		Pipeline: emptyPipeline{&released},
+		Changed:  func(netstate.Key) {}, Log: slog.New(slog.DiscardHandler),
 	})
 	go c.Run(t.Context(), failing{err}, nil)
 	c.Submit(desired)
@@ -124,3 +124,10 @@ func TestOnlyPreparationIsAwaited(t *testing.T) {
 		}
 	}
 }
+
+// emptyPipeline has no VIP, and records whether it has received a plan to program.
+type emptyPipeline struct{ released *atomic.Bool }
+
+func (emptyPipeline) InUse(netstate.Key) bool      { return false }
+func (p emptyPipeline) AddressFree(plan.Desired)   { p.released.Store(true) }
+func (emptyPipeline) AddressOccupied(plan.Desired) {}

@@ -1,4 +1,6 @@
 // Package hosts decides whether the hosts of real servers are alive, reachable, and able to deliver connections.
+// Its results remove the nodes of pods, and the hosts of a floating address. Other external hosts are removed only by
+// the health checks of their VirtualServer.
 //
 // Start with Assess, a pure function of the Evidence on one host. A Table keeps one record for each host, which
 // monitor.go, check.go, confirm.go and peers.go fill. Health checks use the assessment to remove servers, and

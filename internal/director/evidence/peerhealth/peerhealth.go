@@ -26,7 +26,7 @@ type Gossip interface {
 
 // Worker is the part of programmer.Worker that an Exchange uses.
 type Worker interface {
-	Enqueue(netstate.Key)
+	HealthChanged(netstate.Key)
 }
 
 // Exchange publishes this director's health results and stores those of the other leaders.
@@ -112,7 +112,7 @@ func (e *Exchange) Sync() {
 	e.reports = next
 	e.mu.Unlock()
 	for _, vip := range changedVIPs(before, next) {
-		e.worker.Enqueue(netstate.Key{Addr: vip})
+		e.worker.HealthChanged(netstate.Key{Addr: vip})
 	}
 	if view.Pool.BGP != nil {
 		e.compareTables(next, now)

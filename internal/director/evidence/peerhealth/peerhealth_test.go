@@ -66,7 +66,7 @@ type fakeWorker struct {
 }
 
 func (w *fakeWorker) HealthReports() []gossip.HealthReport { return slices.Clone(w.reports) }
-func (w *fakeWorker) Enqueue(key netstate.Key)             { w.enqueued = append(w.enqueued, key) }
+func (w *fakeWorker) HealthChanged(key netstate.Key)       { w.enqueued = append(w.enqueued, key) }
 
 func destination(group int, server byte) netstate.DestinationKey {
 	service := netstate.ServiceKey{Key: netstate.Key{Addr: statetest.VIP(group, 2)}, Protocol: netstate.TCP, Port: 80}

@@ -9,8 +9,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
-// vipChanged follows each change of a VIP in the kernel. A VIP may attract traffic only while it is programmed, so this is
-// where its announcement and its BGP route begin and end. The Listener then updates the status of its VirtualServers.
+// The pipeline calls vipChanged when a VIP is programmed or withdrawn, and when its address check or its health checks
+// have a new result. A VIP may attract traffic only while it is programmed, so vipChanged updates its announcement and
+// its BGP route. The Listener then updates the status of its VirtualServers.
 func (d *Director) vipChanged(key netstate.Key) {
 	if s := d.current(); s != nil {
 		s.vips.Sync(key)
