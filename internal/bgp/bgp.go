@@ -1,5 +1,5 @@
 // Package bgp defines the settings, routes and session states of BGP, independently of a library.
-// Package speaker implements the protocol, and package director/routes decides what to advertise.
+// Package speaker implements the protocol, and package director/attract/bgproutes decides what to advertise.
 package bgp
 
 import (

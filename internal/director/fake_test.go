@@ -362,7 +362,7 @@ type process struct {
 	mu      sync.Mutex
 	desired map[netstate.Key]struct{}
 	sites   int
-	// changed counts the calls of Config.Changed for the director as a whole.
+	// changed counts the calls of Listener.StatusChanged for the director as a whole.
 	changed int
 	// slept is how long the host has been suspended.
 	slept time.Duration

@@ -6,10 +6,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// Repairs implements repair.
+// Repairs implements repair.Director.
 type Repairs struct{ *Director }
 
-// RepairNode implements repair.
+// RepairNode implements repair.Director.
 func (r Repairs) RepairNode() {
 	s := r.current()
 	if s == nil {
@@ -21,7 +21,7 @@ func (r Repairs) RepairNode() {
 	}
 }
 
-// RepairNeighbors implements repair.
+// RepairNeighbors implements repair.Director.
 func (r Repairs) RepairNeighbors() {
 	s := r.current()
 	if s == nil {
@@ -33,7 +33,7 @@ func (r Repairs) RepairNeighbors() {
 	}
 }
 
-// RepairSync implements repair.
+// RepairSync implements repair.Director.
 func (r Repairs) RepairSync() bool {
 	s := r.current()
 	if s == nil || !s.connSync.Status().Running {
@@ -43,16 +43,16 @@ func (r Repairs) RepairSync() bool {
 	return true
 }
 
-// RepairVIP implements repair.
+// RepairVIP implements repair.Director.
 func (r Repairs) RepairVIP(addr netip.Addr) {
 	r.Plans.Worker.Recheck(netstate.Key{Addr: addr})
 }
 
-// RepairAllVIPs implements repair.
+// RepairAllVIPs implements repair.Director.
 func (r Repairs) RepairAllVIPs() { r.Plans.Worker.EnqueueAll() }
 
-// InPool implements repair.
+// InPool implements repair.Director.
 func (r Repairs) InPool() bool { return r.PoolName() != "" }
 
-// RepairServices implements repair.
+// RepairServices implements repair.Director.
 func (r Repairs) RepairServices() { r.Plans.Worker.AuditServices() }

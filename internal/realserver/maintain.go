@@ -10,7 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
-// Feature is an optional part of a host's configuration. route.HostTunnel and routetable.LocalClients implement it.
+// Feature is an optional part of a host's configuration. routetable.HostTunnel and routetable.LocalClients implement it.
 type Feature interface {
 	// Problems lists what Prepare would have to repair.
 	Problems(context.Context) ([]string, error)

@@ -23,7 +23,7 @@ type Impairments struct {
 	Firewalled bool
 	// Unrouted is true if the pool uses BGP and this director has no session.
 	Unrouted bool
-	// LacksSession is routes.Status.LacksSession.
+	// LacksSession is bgproutes.Status.LacksSession.
 	LacksSession bool
 	// Rejected lists the VIPs that the kernel persistently rejects.
 	Rejected []programmer.Failure
