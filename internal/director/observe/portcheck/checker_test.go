@@ -97,6 +97,9 @@ func disabled(s *site)  { s.desired.Policies[service].NoEjection = true }
 func portRange(s *site) { s.desired.Policies[service].SeveralPorts = true }
 func onlyHosts(s *site) { s.desired.Delivered = nil }
 
+// flagExpires ends ReturningClient, which the kernel sets once for each client.
+func flagExpires(s *site) { s.port.ReturningClient = false }
+
 // answerAtOnce completes the last attempt within the resolution of the kernel's clock.
 func answerAtOnce(s *site) {
 	s.port.AnsweredAt = s.port.AttemptedAt
@@ -115,25 +118,28 @@ func TestReports(t *testing.T) {
 		steps []step
 		want  []string
 	}{
-		"idle":                    {[]step{resets, idle(600)}, nil},
-		"working":                 {[]step{repeat(60, success, idle(1))}, nil},
-		"stray SYNs":              {[]step{repeat(10, attempt, idle(60))}, nil},
-		"a short outage":          {[]step{returning, repeat(9, attempt, idle(1)), idle(60)}, nil},
-		"some clients fail":       {[]step{repeat(20, success, returning, repeat(8, attempt, idle(1)))}, nil},
-		"disabled":                {[]step{disabled, failing}, nil},
-		"a port range":            {[]step{portRange, failing}, nil},
-		"wrong target port":       {[]step{resets, failing, idle(600)}, []string{closed}},
-		"a slow client":           {[]step{resets, repeat(2, attempt, idle(10)), attempt, idle(5)}, []string{closed}},
-		"repair without traffic":  {[]step{resets, failing, podReplies(nil), idle(15)}, []string{closed, ""}},
-		"a second fault":          {[]step{resets, failing, podReplies(nil), failing, failing}, []string{closed, "", unknown}},
-		"deletion":                {[]step{resets, failing, deleted, idle(3)}, []string{closed, ""}},
-		"rejection by ICMP":       {[]step{podReplies(syscall.ECONNREFUSED), failing}, []string{unknown}},
-		"hosts":                   {[]step{onlyHosts, resets, failing}, []string{unknown}},
-		"outage and recovery":     {[]step{returning, failing, success, idle(3)}, []string{stopped, ""}},
-		"the clients give up":     {[]step{returning, failing, idle(310)}, []string{stopped, ""}},
-		"a rare admitted client":  {[]step{repeat(300, failing, success, idle(3))}, []string{unknown, ""}},
-		"proof during hold-down":  {[]step{failing, success, returning, failing}, []string{unknown, "", stopped}},
-		"banned clients":          {[]step{repeat(3, returning, failing, success, idle(3))}, []string{stopped, ""}},
+		"idle":                   {[]step{resets, idle(600)}, nil},
+		"working":                {[]step{repeat(60, success, idle(1))}, nil},
+		"stray SYNs":             {[]step{repeat(10, attempt, idle(60))}, nil},
+		"a short outage":         {[]step{returning, repeat(9, attempt, idle(1)), idle(60)}, nil},
+		"some clients fail":      {[]step{repeat(20, success, returning, repeat(8, attempt, idle(1)))}, nil},
+		"disabled":               {[]step{disabled, failing}, nil},
+		"a port range":           {[]step{portRange, failing}, nil},
+		"wrong target port":      {[]step{resets, failing, idle(600)}, []string{closed}},
+		"a slow client":          {[]step{resets, repeat(2, attempt, idle(10)), attempt, idle(5)}, []string{closed}},
+		"repair without traffic": {[]step{resets, failing, podReplies(nil), idle(15)}, []string{closed, ""}},
+		"a second fault":         {[]step{resets, failing, podReplies(nil), failing, failing}, []string{closed, "", unknown}},
+		"deletion":               {[]step{resets, failing, deleted, idle(3)}, []string{closed, ""}},
+		"rejection by ICMP":      {[]step{podReplies(syscall.ECONNREFUSED), failing}, []string{unknown}},
+		"hosts":                  {[]step{onlyHosts, resets, failing}, []string{unknown}},
+		"outage and recovery":    {[]step{returning, failing, success, idle(3)}, []string{stopped, ""}},
+		"the clients give up":    {[]step{returning, failing, idle(310)}, []string{stopped, ""}},
+		"a rare admitted client": {[]step{repeat(300, failing, success, idle(3))}, []string{unknown, ""}},
+		"proof during hold-down": {[]step{failing, success, returning, failing}, []string{unknown, "", stopped}},
+		"banned clients":         {[]step{repeat(3, returning, failing, success, idle(3))}, []string{stopped, ""}},
+		"an outage after a ban": {
+			[]step{returning, failing, success, idle(60), returning, failing, flagExpires, repeat(200, failing)}, []string{stopped, "", stopped},
+		},
 		"a later outage":          {[]step{repeat(2, returning, failing, success, idle(3610))}, []string{stopped, "", stopped, ""}},
 		"read during a handshake": {[]step{returning, attempt, idle(1), answerAtOnce, failing}, []string{unknown}},
 	} {

@@ -22,7 +22,8 @@ const (
 	reprobeInterval = 10 * time.Second
 	// A port can have both refused and admitted clients, for example because its server bans some of them. Its status
 	// must not follow their traffic. For holdDown after a sustained streak, another one therefore needs proof to be
-	// reported. If the first was reported because of a returning client, such a client is no proof either.
+	// reported. If the first was reported because of a returning client, such a client is no proof either,
+	// unless the streak outlasts holdDown.
 	holdDown = time.Hour
 )
 
@@ -66,9 +67,7 @@ func (h history) next(port handshakes.Port, now time.Time) history {
 	h.attempts++
 	h.lastAttempt = port.AttemptedAt
 	h.sustained = h.attempts >= minAttempts && h.lastAttempt.Sub(h.start) >= minDuration
-	if port.ReturningClient && now.Sub(h.warnedAt) >= holdDown {
-		h.returningClient = true
-	}
+	h.returningClient = h.returningClient || port.ReturningClient
 	return h
 }
 
@@ -121,7 +120,7 @@ func (h history) reason() string {
 		return ""
 	case h.closed:
 		return v1alpha1.ReasonTargetPortClosed
-	case h.returningClient:
+	case h.returningClient && h.lastAttempt.Sub(h.warnedAt) >= holdDown:
 		return v1alpha1.ReasonHandshakesStopped
 	case h.heldDown:
 		return ""
