@@ -14,6 +14,8 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/director/attract/arppolicy"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
@@ -121,8 +123,22 @@ func (s *linkSet) nextHops(view *state.View, name string) (routers, nodes []neti
 	hops := slices.DeleteFunc(slices.Clone(view.Host.Facts.Gateways), func(addr netip.Addr) bool {
 		return view.Placement.LinkTo(addr) != name || slices.Contains(view.Placement.Gateways, addr)
 	})
-	hops = arppolicy.PossibleNeighbors(hops, defaults, view.Link(name).Addresses)
+	hops = neighborsAmong(hops, view.Host.Facts.NextHops, view.Link(name).Link)
 	return arppolicy.SplitNextHops(hops, defaults, s.isNode)
+}
+
+// A node also has next hops on other interfaces, such as one for each node of an overlay network. An announcement for
+// such a host would be a broadcast that nothing answers. neighborsAmong therefore keeps only the addresses whose route
+// uses the link, and those in its networks: with IPIP, Calico routes to the nodes' own addresses through a tunnel.
+func neighborsAmong(addrs []netip.Addr, hops []routetable.NextHop, link netdev.Link) []netip.Addr {
+	usesLink := map[netip.Addr]bool{}
+	for _, hop := range hops {
+		usesLink[hop.Addr] = usesLink[hop.Addr] || hop.LinkIndex == link.Index
+	}
+	return slices.DeleteFunc(addrs, func(addr netip.Addr) bool {
+		inNetwork := slices.ContainsFunc(link.Addresses, func(network netip.Prefix) bool { return network.Contains(addr) })
+		return !inNetwork && !usesLink[addr]
+	})
 }
 
 // repeatAnnouncements restarts the announcements of all advertised VIPs.

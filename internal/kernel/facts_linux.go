@@ -37,7 +37,8 @@ type Facts struct {
 	Addresses []netip.Prefix
 	// Foreign are the VIPs that another program has added to an announcement interface.
 	Foreign []netip.Prefix
-	// Gateways are the next hops of the node's routes.
+	// NextHops are those of the node's routes, and Gateways are their addresses.
+	NextHops []routetable.NextHop
 	Gateways []netip.Addr
 	// DefaultRoutes are the default routes of the main table: IPv4 first, then by metric.
 	DefaultRoutes []routetable.Reach
@@ -123,6 +124,10 @@ func (c *Client) networkFacts(ctx context.Context, facts *Facts) error {
 		}
 		facts.Foreign = append(facts.Foreign, addresses.Foreign[link.Index]...)
 	}
-	facts.Gateways, facts.DefaultRoutes, err = c.Routes.Gateways(ctx)
+	facts.NextHops, facts.DefaultRoutes, err = c.Routes.NextHops(ctx)
+	for _, hop := range facts.NextHops {
+		facts.Gateways = append(facts.Gateways, hop.Addr)
+	}
+	facts.Gateways = slices.Compact(facts.Gateways)
 	return err
 }

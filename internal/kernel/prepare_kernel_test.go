@@ -406,6 +406,7 @@ func TestFacts(t *testing.T) {
 			netip.MustParsePrefix("::1/128"), netip.MustParsePrefix("2001:db8::2/64"),
 		},
 		Gateways:      []netip.Addr{netip.MustParseAddr("192.0.2.1")},
+		NextHops:      []routetable.NextHop{{Addr: netip.MustParseAddr("192.0.2.1"), LinkIndex: l.director.Link("eth0").Attrs().Index}},
 		DefaultRoutes: []routetable.Reach{{Link: "eth0", Gateway: netip.MustParseAddr("192.0.2.1")}},
 		KubeProxyIPVS: true,
 	}

@@ -262,7 +262,7 @@ func (p *Preparer) Record(facts kernel.Facts, err error) {
 
 func samePlanInputs(a, b kernel.Facts) bool {
 	return a.Release == b.Release && a.KubeProxyIPVS == b.KubeProxyIPVS && slices.Equal(a.Addresses, b.Addresses) &&
-		slices.Equal(a.Foreign, b.Foreign) && slices.Equal(a.Gateways, b.Gateways)
+		slices.Equal(a.Foreign, b.Foreign) && slices.Equal(a.Gateways, b.Gateways) && slices.Equal(a.NextHops, b.NextHops)
 }
 
 // transient reports whether err may be a glitch on a node that forwards. A single lost netlink

@@ -3,6 +3,7 @@
 package routetable
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,22 +119,32 @@ func gatewayOf(route netlink.Route) netip.Addr {
 	return netdev.FromIP(route.Gw).Unmap()
 }
 
-// Gateways returns the sorted next hops of the main table, and its default routes in the kernel's order.
-func (r *Resolver) Gateways(ctx context.Context) (all []netip.Addr, defaults []Reach, err error) {
+// NextHop is the gateway of a route, with the index of the route's interface.
+type NextHop struct {
+	Addr      netip.Addr
+	LinkIndex int
+}
+
+func (h NextHop) compare(other NextHop) int {
+	return cmp.Or(h.Addr.Compare(other.Addr), cmp.Compare(h.LinkIndex, other.LinkIndex))
+}
+
+// NextHops returns the sorted next hops of the main table, and its default routes in the kernel's order.
+func (r *Resolver) NextHops(ctx context.Context) (all []NextHop, defaults []Reach, err error) {
 	routes, err := netns.Dump(ctx, "listing routes", func() ([]netlink.Route, error) {
 		return r.ns.Dumps.RouteList(nil, netlink.FAMILY_ALL)
 	})
 	if err != nil {
 		return nil, nil, err
 	}
-	found := map[netip.Addr]bool{}
+	found := map[NextHop]bool{}
 	for _, route := range routes {
 		for _, hop := range append(route.MultiPath, &netlink.NexthopInfo{LinkIndex: route.LinkIndex, Gw: route.Gw}) {
 			addr, ok := netip.AddrFromSlice(hop.Gw)
 			if !ok {
 				continue
 			}
-			found[addr.Unmap()] = true
+			found[NextHop{addr.Unmap(), hop.LinkIndex}] = true
 			if route.Dst != nil && slices.Max(route.Dst.Mask) != 0 {
 				continue
 			}
@@ -143,5 +154,5 @@ func (r *Resolver) Gateways(ctx context.Context) (all []netip.Addr, defaults []R
 			}
 		}
 	}
-	return slices.SortedFunc(maps.Keys(found), netip.Addr.Compare), defaults, nil
+	return slices.SortedFunc(maps.Keys(found), NextHop.compare), defaults, nil
 }

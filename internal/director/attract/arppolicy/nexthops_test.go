@@ -24,24 +24,3 @@ func TestSplitNextHops(t *testing.T) {
 		}
 	}
 }
-
-func TestPossibleNeighbors(t *testing.T) {
-	networks := []netip.Prefix{netip.MustParsePrefix("192.0.2.11/24"), netip.MustParsePrefix("2001:db8::11/64")}
-	defaults := []netip.Addr{netip.MustParseAddr("198.51.100.1")}
-	for name, tc := range map[string]struct {
-		hop  string
-		want bool
-	}{
-		"a node":                          {"192.0.2.31", true},
-		"an IPv6 node":                    {"2001:db8::31", true},
-		"a link-local router":             {"fe80::1", true},
-		"a default gateway with onlink":   {"198.51.100.1", true},
-		"a node's end of an overlay":      {"10.244.7.0", false},
-		"a node's end of an IPv6 overlay": {"fd00:244:7::", false},
-	} {
-		neighbors := PossibleNeighbors([]netip.Addr{netip.MustParseAddr(tc.hop)}, defaults, networks)
-		if got := len(neighbors) == 1; got != tc.want {
-			t.Errorf("%s is a possible neighbor: %t, want %t", name, got, tc.want)
-		}
-	}
-}
