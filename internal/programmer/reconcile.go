@@ -198,8 +198,8 @@ func (j *job) setStages(have, want netstate.State, diff []netstate.Op) {
 		case j.entry.phase != planned || j.entry.confirmed || j.hasGateway(have):
 			ops = append(ops, op)
 		case isGuard && netstate.Pauses(have, want, guard.Entry):
-			// This operation would remove a guard entry while its service changes. A plan from the checkpoint may restore a
-			// deleted service only if that entry exists, so the operation is skipped.
+			// A guard entry is normally removed while its service is recreated, and then added again. A plan from the
+			// checkpoint may restore a service only if that entry exists, so both operations are skipped.
 		case safeUnconfirmed(op, have):
 			ops = append(ops, op)
 		default:

@@ -73,7 +73,7 @@ func (e AddressClaimed) Error() string {
 // Pipeline receives the plans that an AddressCheck has examined. Its methods run under the check's lock, which keeps
 // the plans of a VIP in order.
 type Pipeline interface {
-	// InUse reports whether the director already has a VIP, which then needs no check.
+	// InUse reports whether a VIP needs no check, normally because the director already has it.
 	InUse(netstate.Key) bool
 	// AddressFree receives a plan that may be programmed.
 	AddressFree(plan.Desired)

@@ -23,7 +23,7 @@ const (
 	// A port can have both refused and admitted clients, for example because its server bans some of them. Its status
 	// must not follow their traffic. For holdDown after a sustained streak, another one therefore needs proof to be
 	// reported. If the first was reported because of a returning client, such a client is no proof either,
-	// unless the streak outlasts holdDown.
+	// unless the streak continues after holdDown has ended.
 	holdDown = time.Hour
 )
 
@@ -73,6 +73,9 @@ func (h history) next(port handshakes.Port, now time.Time) history {
 
 func (h history) expired(now time.Time) bool {
 	idle := now.Sub(h.lastAttempt)
+	if withheld := h.sustained && h.returningClient && h.reason() == ""; withheld {
+		return idle > holdDown // The kernel reports each returning client only once.
+	}
 	if h.sustained {
 		return !h.closed && idle > expiry
 	}
