@@ -25,7 +25,7 @@ func TestRemovedServiceLingersWithItsTunnel(t *testing.T) {
 		{time.Hour + maxDirectorLag - time.Second, time.Second, without, 1},
 		{time.Hour + maxDirectorLag, 0, without, 0},
 	} {
-		hop, tunneled, wait := tracker.update(applied, step.next, start.Add(step.at))
+		hop, tunneled, wait := tracker.buildTable(applied, step.next, start.Add(step.at))
 		applied = step.next
 		if len(hop.Delivered) != step.want || len(tunneled) != step.want || wait != step.wantWait {
 			t.Errorf("at %v: update() = %v, %v, %v, want %d services and a wait of %v", step.at, hop.Delivered, tunneled, wait, step.want, step.wantWait)
@@ -48,7 +48,7 @@ func TestRangeLingersUntilAnotherServiceTakesOneOfItsPorts(t *testing.T) {
 		next             nodeplan.Plan
 		services, ranges int
 	}{{plan(100, 200), 1, 1}, {plan(80, 80), 2, 1}, {plan(80, 80), 2, 1}, {plan(200, 200), 2, 0}, {plan(1, 199), 2, 1}, {plan(150, 300), 1, 1}} {
-		hop, _, _ := tracker.update(applied, step.next, time.Time{})
+		hop, _, _ := tracker.buildTable(applied, step.next, time.Time{})
 		applied = step.next
 		if len(hop.Delivered) != step.services || len(hop.Ports) != step.ranges {
 			t.Errorf("step %d: got %v with %v, want %d services and %d ranges", i, hop.Delivered, hop.Ports, step.services, step.ranges)

@@ -28,7 +28,10 @@ func (v *View) claim(d Decision) Claim {
 	}
 	releasing := d.Write == Release || v.Own.Handover.started() || !v.Own.Handover.PendingAt.IsZero()
 	partitioned := !v.Own.APIPartitionSince.IsZero() && !v.Now.Before(v.Own.APIPartitionSince.Add(apiPartitionTimeout))
-	c.Yielding = v.Self.Terminating || releasing || partitioned || v.Self.Unfit && !d.Confirmed
+	// Without the API server, a director cannot release its Lease. If it can send but not receive, its heartbeats would
+	// keep the standbys from taking over.
+	cannotServe := v.Self.Unfit || v.hearsNoHost()
+	c.Yielding = v.Self.Terminating || releasing || partitioned || cannotServe && !d.Confirmed
 	return c
 }
 

@@ -21,6 +21,7 @@ func TestPartitions(t *testing.T) {
 	runOnPair(t, "both real servers die, one after the other", stopsServers)
 	runOnPair(t, "the active process is killed before and during an API outage", killsDuringAPIOutage)
 	runOnPair(t, "the active director loses power during an API outage", cutsPowerDuringAPIOutage)
+	runOnPair(t, "the active director stops receiving during an API outage", cutsInboundDuringAPIOutage)
 }
 
 // isolate takes the active director off the LAN, and expects an early takeover.
@@ -113,6 +114,22 @@ func cutsGossipAndAPI(t *testing.T, p *pool, active, standby *node) {
 		}
 	})
 	wantRejoined(t, p, heal, standby)
+}
+
+// cutsInboundDuringAPIOutage lets the holder's heartbeats pass, so only those can tell the standby to take over.
+func cutsInboundDuringAPIOutage(t *testing.T, p *pool, active, standby *node) {
+	restoreActive, restoreStandby := active.Cut(simulation.API), standby.Cut(simulation.API)
+	time.Sleep(2 * leaseDuration)
+	var heal func()
+	p.WantShortOutage(t, electionBound, func() {
+		heal = active.Cut(simulation.Inbound)
+		time.Sleep(3 * electionBound)
+	})
+	wantRejoined(t, p, func() {
+		heal()
+		restoreActive()
+		restoreStandby()
+	}, standby)
 }
 
 func cutsServers(t *testing.T, p *pool, active, standby *node) {
