@@ -183,10 +183,18 @@ func (m *model) hasCause(activation Transition) bool {
 		if !recent.overlaps(period{r.Began, r.Recovered}) {
 			return false
 		}
-		misled := r.hits(activation.Director) && (r.impairsAPI() || r.Separates() && m.noRouter)
+		misled := r.hits(activation.Director) && (r.impairsAPI() || r.Separates() && m.lacksRouter(activation.Director, r.Began))
 		unseats := disturbsDirector(r) || r.impairsAPI() || r.is(Drain, CutOff, ShortPauses)
 		return misled || unseats && m.wasActive(r.Hosts, period{r.Began - longElectionBound, activation.At})
 	})
+}
+
+// firstProbeTime is how long a new process may need to hear a router.
+const firstProbeTime = 2 * time.Second
+
+// lacksRouter reports whether no router has answered a director's process yet.
+func (m *model) lacksRouter(director string, t time.Duration) bool {
+	return m.noRouter || m.during(period{t - firstProbeTime, t}, func(r Record) bool { return r.hits(director) && r.Stops(Director) })
 }
 
 // wasActive reports whether one of the hosts announced before the end of a period.
