@@ -49,8 +49,9 @@ func (c transition) run(t *testing.T, number int, fault kerneltest.Fault) (fake 
 		if number > 0 {
 			call := <-failed
 			synctest.Wait()
-			if outcome, _ := b.Store.Outcome(vip1); outcome.Programmed || !errors.Is(outcome.Err, errBroken) {
-				t.Errorf("after the failure of %+v: programmed = %t, error = %v", call, outcome.Programmed, outcome.Err)
+			// A second timer can retry at once, so the current outcome may no longer have the error.
+			if len(b.failures) == 0 || b.failures[0].Programmed || !errors.Is(b.failures[0].Err, errBroken) {
+				t.Errorf("after the failure of %+v, the worker reported %+v", call, b.failures)
 			}
 		}
 		time.Sleep(AuditInterval / 2)

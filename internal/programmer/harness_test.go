@@ -27,6 +27,8 @@ type harness struct {
 	mu       sync.Mutex
 	statuses map[netip.Addr]health.Status
 	notified []netstate.Key
+	// failures are the outcomes with an error that notifications have shown.
+	failures []Outcome
 	// peer returns the active director's results. It may be nil.
 	peer func(plan.Desired) PeerStatuses
 }
@@ -58,9 +60,13 @@ func (b *harness) PeerStatuses(desired plan.Desired) PeerStatuses {
 
 func (b *harness) VIPChanged(key netstate.Key) {
 	checkIndex(b.t, b.Store)
+	outcome, _ := b.Store.Outcome(key)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.notified = append(b.notified, key)
+	if outcome.Err != nil {
+		b.failures = append(b.failures, outcome)
+	}
 }
 
 func (b *harness) setPeer(peer func(plan.Desired) PeerStatuses) {
