@@ -14,12 +14,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
-
-	"sigs.k8s.io/controller-runtime/pkg/predicate"
 )
 
 // ForManager returns the Cluster that a manager's controllers share. VirtualServers and workloads

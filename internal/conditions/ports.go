@@ -6,13 +6,13 @@ import (
 	"net/netip"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/util/intstr"
+
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
-
-	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
 // nodeCheckName is not a valid name in the API, so it cannot collide with a user's check.

@@ -17,6 +17,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lvs-operator/lvs-operator/internal/health"
@@ -24,8 +25,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 const (
