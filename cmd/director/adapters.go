@@ -129,7 +129,8 @@ func (a vipAdapter) Address(addr netip.Addr) conditions.Address {
 			address.Dropped = map[netstate.ServiceKey]conditions.Failure{}
 		}
 		address.Dropped[service] = conditions.Failure{
-			Reason: v1alpha1.ReasonDroppedBeforeIPVS, Message: fmt.Sprintf("%s on node %s drops client traffic; %s", why.Chain, a.options.node, why.Advice),
+			Reason:  v1alpha1.ReasonDroppedBeforeIPVS,
+			Message: fmt.Sprintf("%s on node %s drops client traffic; %s", why.Chain, a.options.node, why.Advice),
 		}
 	}
 	a.nat.Annotate(addr, &address)

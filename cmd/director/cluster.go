@@ -235,7 +235,8 @@ func (c *cluster) setup(mgr manager.Manager) error {
 			Reader: mgr.GetClient(), Live: c.live, Namespace: c.options.namespace, Set: c.director.SetBGPPasswords,
 		},
 		&directorcontroller.Reporter{
-			Client: mgr.GetClient(), Live: c.live, Node: c.options.node, Director: member{c}, Changed: toDirectorStatus, Events: recorder, Now: time.Now,
+			Client: mgr.GetClient(), Live: c.live, Node: c.options.node, Director: member{c}, Changed: toDirectorStatus,
+			Events: recorder, Now: time.Now,
 		},
 		&directorcontroller.Alive{
 			Client: mgr.GetClient(), Node: c.options.node, Director: vipAdapter{c}, Changed: toAlive, Now: time.Now,

@@ -27,7 +27,9 @@ type lingerTracker struct {
 
 // buildTable records the change from applied to next. It returns the table for next plus the lingering
 // services, the sorted VIPs that need a tunnel, and the time until the next expiry (0 if none).
-func (l *lingerTracker) buildTable(applied, next nodeplan.Plan, now time.Time) (hop netstate.LastHop, tunneled []netip.Addr, wait time.Duration) {
+func (l *lingerTracker) buildTable(
+	applied, next nodeplan.Plan, now time.Time,
+) (hop netstate.LastHop, tunneled []netip.Addr, wait time.Duration) {
 	if l.services == nil {
 		l.services = map[netstate.ServiceKey]time.Time{}
 		l.servers = map[types.NamespacedName]time.Time{}

@@ -31,7 +31,8 @@ func (v *View) claim(d Decision) Claim {
 	// Without the API server, a director cannot release its Lease. If it can send but not receive, its heartbeats would
 	// keep the standbys from taking over.
 	cannotServe := v.Self.Unfit || v.hearsNoHost()
-	c.Yielding = v.Self.Terminating || releasing || partitioned || cannotServe && !d.Confirmed
+	cannotRelease := cannotServe && !d.Confirmed
+	c.Yielding = v.Self.Terminating || releasing || partitioned || cannotRelease
 	return c
 }
 

@@ -27,8 +27,8 @@ func (e *evaluation) drain() {
 		if !e.isRemoved(key) {
 			continue
 		}
-		endsEarly := !e.ordered(key.Service) && (e.isIdle(key) || e.lostItsPods(key))
-		if !endsEarly {
+		drained := e.isIdle(key) || e.lostItsPods(key)
+		if !drained || e.ordered(key.Service) {
 			e.keepDraining(key, e.desired.Policy(key.Service).DrainTimeout)
 		}
 	}

@@ -117,7 +117,8 @@ func (r *repairer) repair(ctx context.Context, batch []drift.Change) error {
 		r.hop.Invalidate()
 		rulesErr = r.hop.Set(ctx, r.rules)
 	}
-	if len(r.rules.Returning) > 0 && r.reportAll(batch, routetable.AffectsReplies) || slices.Contains(batch, drift.Change{Kind: drift.Setting}) {
+	lostReplyRoutes := len(r.rules.Returning) > 0 && r.reportAll(batch, routetable.AffectsReplies)
+	if lostReplyRoutes || slices.Contains(batch, drift.Change{Kind: drift.Setting}) {
 		r.replies.ReportSettings(r.repairs.Report)
 		_, repliesErr = r.replies.Prepare(ctx, r.networks)
 		r.replies.ReportSettings(nil)

@@ -116,7 +116,8 @@ func (r *Repairer) handle(ctx context.Context, batch []drift.Change) (err error)
 		return nil // The director is removing its own state.
 	}
 	for _, c := range batch {
-		if affectsNode(c) || routetable.AffectsDelivery(c) && c.Removed && r.Delivery.Needs(c) {
+		lostDelivery := routetable.AffectsDelivery(c) && c.Removed && r.Delivery.Needs(c)
+		if affectsNode(c) || lostDelivery {
 			r.Report(c.String())
 		}
 	}

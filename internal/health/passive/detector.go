@@ -267,7 +267,8 @@ func (d *Detector) confirm(service ejection.Service, server, control ejection.Se
 func (d *Detector) Register(registry prometheus.Registerer, prefix string) {
 	registry.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Namespace: prefix, Name: "ejected_servers", Help: "Real servers that passive failure detection has taken out of service, counted once per port.",
+			Namespace: prefix, Name: "ejected_servers",
+			Help: "Real servers that passive failure detection has taken out of service, counted once per port.",
 		}, func() float64 { return float64(len(d.list())) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Namespace: prefix, Name: "ejections_total", Help: "Times that passive failure detection has taken a real server out of service.",

@@ -145,5 +145,6 @@ func (vs *VirtualServer) reservePortNames() {
 // MayUse reports whether the EndpointSlice port with this protocol and name can be the target of p.
 func (p Port) MayUse(protocol netstate.Protocol, name string) bool {
 	_, reserved := p.reserved[name]
-	return protocol == p.Protocol && (name == p.Name || !reserved)
+	mayUseName := name == p.Name || !reserved
+	return protocol == p.Protocol && mayUseName
 }
