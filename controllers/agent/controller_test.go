@@ -239,6 +239,16 @@ func TestGateWaitsForServiceEndpoint(t *testing.T) {
 	}
 }
 
+func TestGateDoesNotWaitForServiceWithoutSelector(t *testing.T) {
+	vs, service := serviceServer("first", "web", "web", "192.0.2.1")
+	service.Spec.Selector = nil
+	f := newFixture(t, pod("db", "db"), vs, service)
+	f.reconcileAfter(0)
+	if got, want := f.gate("db"), "True NotSelected"; got != want {
+		t.Errorf("gate %q, want %q", got, want)
+	}
+}
+
 // manyPods returns a fixture with n pods, each selected by its own VirtualServer.
 func manyPods(t *testing.T, n int) *fixture {
 	t.Helper()

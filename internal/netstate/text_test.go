@@ -104,6 +104,7 @@ func TestUnmarshalTextRejectsInvalidInput(t *testing.T) {
 		"no port":               "guard TCP 192.0.2.1",
 		"unknown protocol":      "guard DCCP 192.0.2.1:80",
 		"protocol out of range": "guard protocol-256 192.0.2.1:80",
+		"zero service":          "guard protocol-0 192.0.2.1:0",
 		"no link":               "address 192.0.2.1 dev",
 		"no dev":                "address 192.0.2.1 dummy-lvs",
 		"trailing token":        "address 192.0.2.1 dev dummy-lvs src 10.0.0.1 10.0.0.2",

@@ -16,12 +16,18 @@ const hostile = `{"apiVersion": "lvs-operator.io/v1alpha1", "kind": "VirtualServ
 	"metadata": {"namespace": "default", "name": "web"}, "spec": {"addresses": ["192.0.2.1"], "ports": [{"port": 80}]},
 	"status": {"conditions": [{"type": "Accepted", "status": "False", "reason": "Invalid", "message": "\u001b[2J\nIt answers."}]}}]}`
 
+// activeDirector has a group, so a handover needs a peer.
+const activeDirector = `{"apiVersion": "lvs-operator.io/v1alpha1", "kind": "Director", "metadata": {"name": "active"}, "status": {"groups": [{}]}}`
+
 func TestRun(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.HasSuffix(r.URL.Path, "/default/virtualservers"):
 			w.Header().Set("Content-Type", "application/json")
 			fmt.Fprint(w, hostile)
+		case strings.HasSuffix(r.URL.Path, "/directors/active"):
+			w.Header().Set("Content-Type", "application/json")
+			fmt.Fprint(w, activeDirector)
 		case strings.Contains(r.URL.Path, "/without-crds/"):
 			w.WriteHeader(http.StatusNotFound)
 		default:
@@ -54,6 +60,7 @@ func TestRun(t *testing.T) {
 		{"top", 2, "pods/portforward"},
 		{"drain 192.0.2.9", 2, "no VirtualServer has the real server 192.0.2.9"},
 		{"enable 192.0.2.9", 2, "no VirtualServer has the real server 192.0.2.9"},
+		{"handover active", 2, "(get directors.lvs-operator.io)"},
 		{"status -o json", 0, `"web"`},
 		{"check --range 192.0.2.9-1", 2, "--range"},
 		{"check --control-plane-address 192.0.2.1:6443", 2, `invalid argument "192.0.2.1:6443"`},

@@ -64,3 +64,11 @@ func TestEvaluate(t *testing.T) {
 		}
 	}
 }
+
+func TestAddressesAreNotCheckedWithoutRanges(t *testing.T) {
+	for _, r := range Evaluate(&Facts{}, nil) {
+		if r.Name == "addresses" {
+			t.Errorf("got %+v, want no such check", r)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package podegress
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/netip"
 	"sync/atomic"
@@ -21,7 +22,10 @@ type fakeKernel struct {
 }
 
 // traffic has the number of servers in each sample. Only the old ones keep their connections from sample to sample.
-type traffic struct{ busiest, answering, silent, oldAnswering, oldSilent int }
+type traffic struct {
+	busiest, answering, silent, oldAnswering, oldSilent int
+	unreadable                                          bool
+}
 
 func (k *fakeKernel) ProbeEgress(context.Context, Ranges, func(netip.Addr) []netip.Addr) (map[netip.Addr]bool, error) {
 	if k.lossy.Load() {
@@ -32,6 +36,9 @@ func (k *fakeKernel) ProbeEgress(context.Context, Ranges, func(netip.Addr) []net
 
 func (k *fakeKernel) EgressUsage(Ranges) (map[netip.Addr]netstate.EgressUsage, error) {
 	now := k.usage.Load()
+	if now.unreadable {
+		return nil, errors.New("the dump was interrupted")
+	}
 	usage := netstate.EgressUsage{Busiest: now.busiest, Connections: map[netstate.EgressConnection]netstate.Present{}}
 	add := func(servers int, port uint16, answered bool) {
 		for i := range servers {
@@ -66,6 +73,7 @@ func TestMonitor(t *testing.T) {
 			{lossy: true, lasts: probeInterval + time.Second}, // A takeover.
 			{lossy: true, lasts: 5 * time.Second, want: v1alpha1.ReasonRepliesNotReturned},
 			{usage: traffic{busiest: 4000}, lasts: time.Minute, want: v1alpha1.ReasonPortsExhausted},
+			{usage: traffic{unreadable: true}, lasts: time.Minute, want: v1alpha1.ReasonPortsExhausted},
 			{usage: traffic{oldSilent: 1}, lasts: 2 * time.Minute},
 			{usage: traffic{silent: 1}, lasts: time.Minute, want: v1alpha1.ReasonServersSilent},
 			{usage: traffic{oldAnswering: 1}, lasts: time.Minute},

@@ -391,3 +391,20 @@ func TestProbeRejectsInvalidInput(t *testing.T) {
 		}
 	})
 }
+
+func TestSocketThatCannotBeOpenedIsAnError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newFixture(t)
+		want := errors.New("too many open files")
+		b.listen = func(int, ethernet.Family) (ReplyPort, error) { return nil, want }
+		if _, err := b.Probe(t.Context(), []netip.Addr{vip4}); !errors.Is(err, want) {
+			t.Errorf("Probe() = %v, want %v", err, want)
+		}
+		p := b.Poller()
+		defer p.Close()
+		p.Refresh()
+		if err := p.Request(vip4, ethernet.MAC{}); !errors.Is(err, want) {
+			t.Errorf("Request() = %v, want %v", err, want)
+		}
+	})
+}

@@ -135,3 +135,12 @@ func TestDestinations(t *testing.T) {
 		}
 	}
 }
+
+func TestFinishedPodDoesNotKeepItsAddress(t *testing.T) {
+	finished := egresstest.Pod("job", podIP)
+	finished.Finished = true
+	node := egresstest.Plan(egresstest.Snapshot(finished, egresstest.Pod("mail", podIP)))
+	if got := node.Resolve(egress.Runtime{}).Rules.Pods[podIP]; got != egresstest.VIP {
+		t.Errorf("the running pod has the VIP %v, want %v", got, egresstest.VIP)
+	}
+}
