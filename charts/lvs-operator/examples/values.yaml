@@ -7,9 +7,9 @@ image:
   repository: lvs-operator.local/lvs-operator
   tag: ""
 
-# Set the addresses that Services of type LoadBalancer may get, such as 192.168.11.240-192.168.11.250. They must be
-# unused, and outside any DHCP range. For several ranges, or for IPv4 and IPv6, write a list.
-range: null
+# Remove the # before range, and set the addresses that Services of type LoadBalancer may get. They must be unused, and
+# outside any DHCP range. For several ranges, or for IPv4 and IPv6, write a list.
+#range: 192.168.11.240-192.168.11.250
 
 # The remaining values are recommended for a new installation, and you can leave them as they are.
 
