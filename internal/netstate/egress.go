@@ -69,6 +69,8 @@ type Egress struct {
 	// One of them may belong to a selected pod.
 	GateUntil time.Time
 	Known     []netip.Addr
+	// Incomplete means that such a pod may already have connections, because the container runtime has not answered.
+	Incomplete bool
 }
 
 // Equal reports whether both have the same rules.

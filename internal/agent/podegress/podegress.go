@@ -153,6 +153,7 @@ func (t *Tracker) resolve(now time.Time) netstate.Egress {
 	}
 	t.awaited, t.changing = awaited, resolved.Changing
 	rules := resolved.Rules
+	rules.Incomplete = closed && !t.listed.Current
 	switch {
 	case !closed:
 		rules.Known = nil

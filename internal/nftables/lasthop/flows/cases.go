@@ -41,6 +41,10 @@ var cases = []flowCase{
 		"the pod still has its address, and would not learn of the connection's end",
 	},
 	{
+		"from an address that may be a selected pod's", (*entry).mayBeSelected, keep,
+		"a new agent cannot tell before the container runtime or the pod's status names the address",
+	},
+	{
 		"from a VIP without egress", (*entry).usesForeignVIP, remove,
 		"the next pod with this address would inherit the VIP",
 	},

@@ -84,6 +84,9 @@ func (fs *filters) addEgressChanges(before, after netstate.Egress) {
 			fs.add(flowsFrom(pod))
 		}
 	}
+	if before.Incomplete && !after.Incomplete {
+		fs.add(conntrack.Filter{SNAT: true})
+	}
 	// These come second, because a client's flow would collide with the pod's outdated one again.
 	for vip, source := range after.Sources {
 		unchanged := sameSource(vip) && maps.Equal(before.Pods, after.Pods)

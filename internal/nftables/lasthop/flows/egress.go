@@ -2,6 +2,7 @@ package flows
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
@@ -16,6 +17,10 @@ func (e *entry) isFromVIP() bool {
 func (e *entry) ownVIP() netip.Addr { return e.desired.egress.Pods[e.Source.Addr()] }
 
 func (e *entry) usesForeignVIP() bool { return e.isFromVIP() && e.Client.Addr() != e.ownVIP() }
+
+func (e *entry) mayBeSelected() bool {
+	return e.desired.egress.Incomplete && e.isFromVIP() && !slices.Contains(e.desired.egress.Known, e.Source.Addr())
+}
 
 func (e *entry) usesLostPort() bool {
 	return e.isFromVIP() && !e.isUDP() && !e.desired.egress.Sources[e.Client.Addr()].Owns(e.Client.Port())
