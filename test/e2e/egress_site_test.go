@@ -122,7 +122,7 @@ func wantEchoes(t *testing.T, callers []caller) {
 		noError(t, c.conn.SetDeadline(time.Now().Add(slowResponse)))
 		_, sendErr := c.conn.Write(data)
 		if _, err := io.ReadFull(c.conn, data); err != nil {
-			t.Errorf("the pod on %s has lost its connection: %v", c.pod.Spec.NodeName, errors.Join(sendErr, err))
+			t.Errorf("pod %s on %s has lost its connection: %v", c.pod.Name, c.pod.Spec.NodeName, errors.Join(sendErr, err))
 		}
 	}
 }
