@@ -69,7 +69,7 @@ type Egress struct {
 	// One of them may belong to a selected pod.
 	GateUntil time.Time
 	Known     []netip.Addr
-	// Incomplete means that such a pod may already have connections, because the container runtime has not answered.
+	// Incomplete means that such a pod may have connections from the time of the previous agent.
 	Incomplete bool
 }
 

@@ -59,6 +59,8 @@ type Tracker struct {
 	// awaited has the time since which each selected pod lacks an address.
 	awaited  map[types.UID]time.Time
 	changing bool
+	// began is the time of the first Set.
+	began time.Time
 }
 
 // NewTracker returns a Tracker that queries the runtime only while the node has selected pods.
@@ -153,7 +155,8 @@ func (t *Tracker) resolve(now time.Time) netstate.Egress {
 	}
 	t.awaited, t.changing = awaited, resolved.Changing
 	rules := resolved.Rules
-	rules.Incomplete = closed && !t.listed.Current
+	t.began = cmp.Or(t.began, now)
+	rules.Incomplete = t.mayMissInheritedPod(now)
 	switch {
 	case !closed:
 		rules.Known = nil
@@ -163,6 +166,19 @@ func (t *Tracker) resolve(now time.Time) netstate.Egress {
 		rules.GateUntil = now.Add(gateLifetime)
 	}
 	return rules
+}
+
+// mayMissInheritedPod reports whether the previous agent may have known the address of a pod that this one still awaits.
+func (t *Tracker) mayMissInheritedPod(now time.Time) bool {
+	if now.Sub(t.began) >= gateLimit {
+		return false
+	}
+	for pod, since := range t.awaited {
+		if since.Equal(t.began) && t.listed.MayLackAddressOf(pod) {
+			return true
+		}
+	}
+	return false
 }
 
 func (t *Tracker) write(ctx context.Context, rules netstate.Egress) error {

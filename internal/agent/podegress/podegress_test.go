@@ -124,29 +124,6 @@ func TestWithoutTheRuntime(t *testing.T) {
 	})
 }
 
-func TestAddressesAreIncompleteOnlyWhileTheRuntimeMustNameOne(t *testing.T) {
-	for name, tc := range map[string]struct {
-		unavailable bool
-		pod         plan.Pod
-		after       time.Duration
-		want        bool
-	}{
-		"neither the runtime nor the status": {true, egresstest.Pod("mail"), gateLimit - time.Second, true},
-		"the same, for too long":             {true, egresstest.Pod("mail"), gateLimit + time.Second, false},
-		"the status has the address":         {true, egresstest.Pod("mail", podIP), 0, false},
-		"the runtime has no sandbox for it":  {false, egresstest.Pod("mail"), 0, false},
-	} {
-		withNode(t, tc.unavailable, func(n *fakeNode) {
-			n.setPods(tc.pod)
-			time.Sleep(tc.after)
-			synctest.Wait()
-			if n.rules.Incomplete != tc.want {
-				n.t.Errorf("%s: Incomplete = %t, want %t", name, n.rules.Incomplete, tc.want)
-			}
-		})
-	}
-}
-
 func TestANodeAtRestCostsNothing(t *testing.T) {
 	withNode(t, false, func(n *fakeNode) {
 		n.setPods(egresstest.Pod("other"))

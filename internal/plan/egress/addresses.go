@@ -27,6 +27,12 @@ type Sandbox struct {
 	Addresses []netip.Addr
 }
 
+// MayLackAddressOf reports whether a pod can have an address although the list shows none.
+func (r Runtime) MayLackAddressOf(pod types.UID) bool {
+	isUnread := func(s Sandbox) bool { return s.Pod == pod && len(s.Addresses) == 0 }
+	return !r.Current || slices.ContainsFunc(r.Sandboxes, isUnread)
+}
+
 // addressesOf returns the current addresses of a pod.
 func (r Runtime) addressesOf(pod plan.Pod) []netip.Addr {
 	if !r.Current && len(pod.Addresses) > 0 {

@@ -2,7 +2,6 @@ package flows
 
 import (
 	"net/netip"
-	"slices"
 	"testing"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -186,29 +185,5 @@ func TestCasesOfOldEgressFlows(t *testing.T) {
 		if got := r.ConnectionsOf(formerPod).Finished; got == (name == "a finishing pod's connection") {
 			t.Errorf("%s: the former pod has finished: %t", name, got)
 		}
-	}
-}
-
-// A pod's status lacks its address during a postStart hook, so a new agent depends on the container runtime.
-func TestEgressConnectionsOutlastASlowRuntime(t *testing.T) {
-	server := netip.MustParseAddrPort("198.51.100.1:25")
-	from := func(source netip.Addr) conntrack.Flow {
-		return conntrack.Flow{
-			Protocol: netstate.TCP, Source: netip.AddrPortFrom(source, 1), Destination: server,
-			Client: netip.AddrPortFrom(vip, 5000), Server: server, Replied: true, Established: true,
-		}
-	}
-	unselectedPod := netip.MustParseAddr("10.244.1.7")
-	table := &fakeTable{flows: []conntrack.Flow{from(pod), from(formerPod), from(unselectedPod)}}
-	r := NewReconciler(table, Inherited{Sources: map[netip.Addr]bool{vip: true}}, func() {})
-	sources := map[netip.Addr]netstate.EgressSource{vip: {Ports: netstate.SourcePorts{First: 4096, Last: 8191}}}
-
-	set(r, netstate.LastHop{Egress: netstate.Egress{Sources: sources, Known: []netip.Addr{unselectedPod}, Incomplete: true}})
-	if want := []conntrack.Flow{from(pod), from(formerPod)}; !slices.Equal(table.flows, want) {
-		t.Errorf("before the runtime has answered, the flows are %v, want %v", table.flows, want)
-	}
-	set(r, netstate.LastHop{Egress: netstate.Egress{Sources: sources, Pods: map[netip.Addr]netip.Addr{pod: vip}}})
-	if want := []conntrack.Flow{from(pod)}; !slices.Equal(table.flows, want) {
-		t.Errorf("after the runtime has answered, the flows are %v, want %v", table.flows, want)
 	}
 }

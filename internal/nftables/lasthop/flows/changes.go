@@ -84,7 +84,8 @@ func (fs *filters) addEgressChanges(before, after netstate.Egress) {
 			fs.add(flowsFrom(pod))
 		}
 	}
-	if before.Incomplete && !after.Incomplete {
+	knowsMore := !after.Incomplete || !slices.Equal(before.Known, after.Known)
+	if before.Incomplete && knowsMore {
 		fs.add(conntrack.Filter{SNAT: true})
 	}
 	// These come second, because a client's flow would collide with the pod's outdated one again.
