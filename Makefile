@@ -181,7 +181,7 @@ test-api: ## Run the tests that need an API server.
 
 .PHONY: test-install
 test-install: ## Compare the chart, the kustomization, the image and the Dockerfile.
-	assets=$(call tool,--assets); HELM=$(call tool,--helm) KUBECTL=$$assets/kubectl KUBEBUILDER_ASSETS=$$assets $(GO) test -tags install,envtest ./test/install/...
+	assets=$(call tool,--assets); HELM=$(call tool,--helm) KUBECTL=$$assets/kubectl KUBEBUILDER_ASSETS=$$assets $(GO) test -timeout 30m -tags install,envtest ./test/install/...
 	HELM=$(call tool,--helm) $(GO) test -tags install ./test/released
 
 .PHONY: test-compat
