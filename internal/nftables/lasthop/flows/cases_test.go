@@ -2,6 +2,7 @@ package flows
 
 import (
 	"net/netip"
+	"slices"
 	"testing"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -56,6 +57,8 @@ func TestCasesOfServices(t *testing.T) {
 	nodePort := hopWith(netstate.Backends{Pods: backends(pod), Node: true})
 	failed := hopWith(netstate.Backends{Pods: backends(pod), Failed: []netip.Addr{formerPod}})
 	finishing := hopWith(netstate.Backends{Pods: backends(pod), Finishing: backends(formerPod)})
+	incomplete := serving
+	incomplete.Egress.Incomplete = true
 	vacated := serving
 	vacated.Vacated = map[netstate.ServiceKey][]netip.Addr{https: {formerPod}}
 	oneWay := flowTo(syslog, vip)
@@ -75,6 +78,7 @@ func TestCasesOfServices(t *testing.T) {
 	}{
 		"UDP to the pod":                       {serving, flowTo(syslog, pod), keep},
 		"UDP to a former pod":                  {serving, flowTo(syslog, formerPod), remove},
+		"the same with incomplete egress":      {incomplete, flowTo(syslog, formerPod), remove},
 		"UDP to a finishing pod":               {finishing, flowTo(syslog, formerPod), keep},
 		"UDP to a former target port":          {serving, toFormerPort(pod), remove},
 		"UDP to a remote pod":                  {serving, flowTo(syslog, remotePod), keep},
@@ -185,5 +189,29 @@ func TestCasesOfOldEgressFlows(t *testing.T) {
 		if got := r.ConnectionsOf(formerPod).Finished; got == (name == "a finishing pod's connection") {
 			t.Errorf("%s: the former pod has finished: %t", name, got)
 		}
+	}
+}
+
+// A pod's status lacks its address during a postStart hook, so a new agent depends on the container runtime.
+func TestEgressConnectionsOutlastASlowRuntime(t *testing.T) {
+	server := netip.MustParseAddrPort("198.51.100.1:25")
+	from := func(source netip.Addr) conntrack.Flow {
+		return conntrack.Flow{
+			Protocol: netstate.TCP, Source: netip.AddrPortFrom(source, 1), Destination: server,
+			Client: netip.AddrPortFrom(vip, 5000), Server: server, Replied: true, Established: true,
+		}
+	}
+	unselectedPod := netip.MustParseAddr("10.244.1.7")
+	table := &fakeTable{flows: []conntrack.Flow{from(pod), from(formerPod), from(unselectedPod)}}
+	r := NewReconciler(table, Inherited{Sources: map[netip.Addr]bool{vip: true}}, func() {})
+	sources := map[netip.Addr]netstate.EgressSource{vip: {Ports: netstate.SourcePorts{First: 4096, Last: 8191}}}
+
+	set(r, netstate.LastHop{Egress: netstate.Egress{Sources: sources, Known: []netip.Addr{unselectedPod}, Incomplete: true}})
+	if want := []conntrack.Flow{from(pod), from(formerPod)}; !slices.Equal(table.flows, want) {
+		t.Errorf("before the runtime has answered, the flows are %v, want %v", table.flows, want)
+	}
+	set(r, netstate.LastHop{Egress: netstate.Egress{Sources: sources, Pods: map[netip.Addr]netip.Addr{pod: vip}}})
+	if want := []conntrack.Flow{from(pod)}; !slices.Equal(table.flows, want) {
+		t.Errorf("after the runtime has answered, the flows are %v, want %v", table.flows, want)
 	}
 }
