@@ -184,7 +184,7 @@ func (s *egressSite) check(event string) {
 	s.filterPartner(fmt.Sprintf("udp sport != %d drop", sipPort))
 	s.awaitBounds()
 	s.filterPartner()
-	s.expectReady(event)
+	s.expectReady(event, s.ready)
 	for _, v := range s.services {
 		s.awaitEgress(v, egressStatusBound, v1alpha1.ReasonReady, "ipFamilyPolicy")
 	}

@@ -85,11 +85,11 @@ func (s *site) printLogs() {
 	}
 }
 
-func (s *site) expectReady(event string) {
-	for deadline := time.Now().Add(statusBound); s.allReady() != nil && time.Now().Before(deadline); {
+func (s *site) expectReady(event string, ready func() error) {
+	for deadline := time.Now().Add(statusBound); ready() != nil && time.Now().Before(deadline); {
 		time.Sleep(time.Second)
 	}
-	if err := s.allReady(); err != nil {
+	if err := ready(); err != nil {
 		s.t.Errorf("after %s: %v", event, err)
 	}
 }
@@ -100,7 +100,7 @@ func (s *site) perform(name string) {
 	s.logf("%s at %s", name, time.Now().Format("15:04:05.0"))
 	events[name](s)
 	s.awaitBounds()
-	s.expectReady(name)
+	s.expectReady(name, s.allReady)
 	for _, problem := range slices.Concat(s.checkConnections(), s.traffic.takeViolations(), s.removeStrangers()) {
 		s.t.Errorf("%s: %s", name, problem)
 	}

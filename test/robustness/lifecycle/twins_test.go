@@ -71,7 +71,7 @@ func (c *comparison) run() {
 	c.users.each((*user).short)
 	c.users.each((*user).tryUnusualPackets)
 	c.evaluate("afterward")
-	c.expectReady(c.event)
+	c.expectReady(c.event, c.ready)
 }
 
 func openAllKinds(u *user) { u.open(twin.Idle, twin.HalfClosed, twin.Reconnect) }
