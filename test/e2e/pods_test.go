@@ -293,9 +293,11 @@ func leavesNothing(t *testing.T, s *suite, before string) {
 		}
 		return ""
 	})
-	// The director may have other VIPs, so only these two are checked.
+	// The director may have other VIPs, so only these two are checked. The clients that it remembers
+	// for a port's status affect no packet, and expire within an hour.
+	const state = "(ip -o address show; ipvsadm -Sn; nft list table inet lvs-operator | grep -v ' timeout 1h expires ')"
 	await(t, 2*time.Minute, func() string {
-		left := s.run(t, director1, "sh", "-c", "(ip -o address show; ipvsadm -Sn; nft list table inet lvs-operator) | grep -e "+podVIP+" -e "+podVIP6+"; true")
+		left := s.run(t, director1, "sh", "-c", state+" | grep -e "+podVIP+" -e "+podVIP6+"; true")
 		if left != "" {
 			return "the director's node still has\n" + left
 		}
