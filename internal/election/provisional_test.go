@@ -60,7 +60,7 @@ func TestProvisionalClaimSurvivesRestart(t *testing.T) {
 }
 
 func TestIsolatedStandbyClaimsOnlyIfItMayBeTheLastDirector(t *testing.T) {
-	for hosts, want := range map[int]bool{1: true, 3: false} {
+	for hosts, want := range map[int]bool{1: true, 2: true, 3: false} {
 		v := standby()
 		v.Now, v.Contact = at(20000), APIContact{Failed: at(19900)}
 		v.PeerReports = PeerReports{{Peer: Peer{Node: "b"}}, {Peer: Peer{Node: "c"}}}
