@@ -48,7 +48,7 @@ func AffectsDelivery(c drift.Change) bool {
 	case drift.Address:
 		return addr == ownPodsAddress
 	case drift.Neighbor:
-		return addr == ownPodsGateway[addr.Is4()]
+		return isOwnPodsGateway(addr)
 	case drift.Route:
 		// Each Repair replaces the routes of the whole networks.
 		return netstate.IsDeliveryAddress(addr) && (c.Removed || c.Prefix.IsSingleIP())

@@ -29,6 +29,8 @@ var (
 	ownPodsAddress = netip.MustParseAddr("169.254.78.1")
 )
 
+func isOwnPodsGateway(addr netip.Addr) bool { return addr == ownPodsGateway[addr.Is4()] }
+
 // ownPodsMTU is the maximum of a veth pair. IPVS drops packets that exceed it, so it must not be lower
 // than that of any interface on which clients' packets arrive.
 const ownPodsMTU = 65535

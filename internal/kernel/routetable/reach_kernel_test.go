@@ -19,6 +19,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 const (
@@ -27,13 +28,19 @@ const (
 	pod6      = "fd00::5"
 )
 
-func open(t *testing.T, host *netlab.NS) *routetable.Resolver {
+func openNamespace(t *testing.T, host *netlab.NS) *netns.Namespace {
 	t.Helper()
 	ns, err := netns.Open(netns.Options{NetNS: host.Path(), StateDir: t.TempDir(), Timeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = ns.Close() })
+	return ns
+}
+
+func open(t *testing.T, host *netlab.NS) *routetable.Resolver {
+	t.Helper()
+	ns := openNamespace(t, host)
 	return routetable.NewResolver(ns, netdev.New(ns, func(netip.Addr) bool { return false }))
 }
 
@@ -104,6 +111,33 @@ func TestReach(t *testing.T) {
 	end()
 	if _, err := client.Reach(ended, netip.MustParseAddr(pod4)); !errors.Is(err, context.Canceled) {
 		t.Errorf("Reach() with a canceled context = %v", err)
+	}
+}
+
+func TestNextHopsOmitTheGatewaysOfOwnPods(t *testing.T) {
+	host := routedNamespace(t)
+	ns := openNamespace(t, host)
+	links := netdev.New(ns, nil)
+	delivery := routetable.NewDelivery(ns, links)
+	delivery.SetUplinks("eth0", nil, false)
+	nodes := map[netip.Addr]netip.Addr{}
+	for _, text := range []string{director4, "2001:db8::2", "192.0.2.3"} {
+		node := netip.MustParseAddr(text)
+		nodes[netstate.DeliveryAddress(node)] = node
+	}
+	if err := delivery.SetNodes(t.Context(), nodes); err != nil {
+		t.Fatal(err)
+	}
+	hops, _, err := routetable.NewResolver(ns, links).NextHops(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, hop := range hops {
+		got = append(got, hop.Addr.String())
+	}
+	if diff := cmp.Diff([]string{"192.0.2.1", "192.0.2.3", "2001:db8::1"}, got); diff != "" {
+		t.Errorf("NextHops() (-want +got):\n%s", diff)
 	}
 }
 

@@ -130,6 +130,7 @@ func (h NextHop) compare(other NextHop) int {
 }
 
 // NextHops returns the sorted next hops of the main table, and its default routes in the kernel's order.
+// It omits the gateways of the routes to the node's own pods, because no host has those addresses.
 func (r *Resolver) NextHops(ctx context.Context) (all []NextHop, defaults []Reach, err error) {
 	routes, err := netns.Dump(ctx, "listing routes", func() ([]netlink.Route, error) {
 		return r.ns.Dumps.RouteList(nil, netlink.FAMILY_ALL)
@@ -141,7 +142,7 @@ func (r *Resolver) NextHops(ctx context.Context) (all []NextHop, defaults []Reac
 	for _, route := range routes {
 		for _, hop := range append(route.MultiPath, &netlink.NexthopInfo{LinkIndex: route.LinkIndex, Gw: route.Gw}) {
 			addr, ok := netip.AddrFromSlice(hop.Gw)
-			if !ok {
+			if !ok || isOwnPodsGateway(addr.Unmap()) {
 				continue
 			}
 			found[NextHop{addr.Unmap(), hop.LinkIndex}] = true
