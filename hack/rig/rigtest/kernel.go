@@ -8,10 +8,12 @@ import (
 )
 
 // dumpScript prints the state of a host that depends neither on its role nor on its traffic.
+// Of a VIP's IPv4 local routes, it prints only the first, because no packet uses the one that the
+// kernel appends when the device is set up.
 const dumpScript = `
 ipvsadm -Sn; ipvsadm -L --daemon
 ip -o address | awk '$4 !~ /^fe80/ {print $2, $4}'
-ip route show table all | grep -v 'fe80::[0-9a-f:]* dev.*local'
+ip route show table all | grep -v 'fe80::[0-9a-f:]* dev.*local' | awk '!(/^local [0-9.]+ dev dummy-lvs / && seen[$2]++)'
 ip rule; ip -6 rule
 cd /proc/sys/net/ipv4; grep . conf/*/arp_ignore conf/*/arp_announce conf/*/rp_filter conf/*/accept_local vs/expire* vs/sloppy*
 nft -s list ruleset | awk '
