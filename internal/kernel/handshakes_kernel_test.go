@@ -119,8 +119,11 @@ func TestHandshakesForgetTheClientsOfAnEarlierProcess(t *testing.T) {
 	pathsOf(t, next.Completed)
 	wantClients(0)
 
-	// The same process installs its rules again once a minute, and after an error.
+	// The rules ignore a server's new connections for 50 ms after a completed handshake.
+	time.Sleep(100 * time.Millisecond)
 	count(t, l.client, "tcp", vip4+":80", 2)
+
+	// The same process installs its rules again once a minute, and after an error.
 	next.Close()
 	pathsOf(t, next.Completed)
 	wantClients(1)
