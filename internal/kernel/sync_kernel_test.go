@@ -411,7 +411,7 @@ func TestTheGuardAcceptsSyncOnlyFromMembers(t *testing.T) {
 	group := net.HardwareAddr{0x01, 0x00, 0x5e, 0, 0, 81}
 	const member, stranger = "192.0.2.21", client4
 	l := newLab(t)
-	prepare(t, l.kernel, guarded)
+	l.program(guarded, echoes)
 	startSync(t, l.kernel, syncConfig(member))
 	// Port 8850 is in the daemon's range but unused. A listener receives the datagrams of any group
 	// that the host has joined.
@@ -425,6 +425,7 @@ func TestTheGuardAcceptsSyncOnlyFromMembers(t *testing.T) {
 		}
 	}
 	send(stranger, "no member")
+	send(vip4, "a real server")
 	send(member, "a member")
 	expect("a member")
 	// Ports outside the daemon's range are not filtered.
