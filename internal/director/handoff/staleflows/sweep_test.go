@@ -52,3 +52,41 @@ func TestSweepKeepsKubeProxysConnectionToARemovedServer(t *testing.T) {
 		active.want("after the sweep", "1 TCP "+b)
 	})
 }
+
+// Without a process, the kernel has received flows of a server that it lacks. The director then becomes active.
+func TestBusyUDPFlowLeavesAMissingServer(t *testing.T) {
+	pair(t, func(_ *testing.T, active, standby *director) {
+		busy, quiet := wire.UDP(toB(1)), wire.UDP(toB(2))
+		_ = standby.stop()
+		standby.Program(wire.State(t, vip, a))
+		active.syncs(busy, quiet)
+		takeOver(active, standby)
+		standby.SetBusy(busy.Flow)
+		standby.start()
+		time.Sleep(time.Second)
+		standby.want("after the first sweep", "1 UDP "+a)
+		standby.Program(wire.State(t, vip, b))
+		standby.want("after the removal of the flow's new server")
+	})
+}
+
+// The previous director's record arrives after the removal of the only server.
+func TestBusyUDPFlowWaitsForTheNextServer(t *testing.T) {
+	pair(t, func(t *testing.T, active, standby *director) {
+		busy := wire.UDP(toB(1))
+		active.has()
+		active.SetBusy(busy.Flow)
+		standby.syncs(busy)
+		time.Sleep(time.Minute)
+		active.want("without a server", "1 UDP 0.0.0.0")
+		active.has(a)
+		time.Sleep(2 * time.Second)
+		active.want("with a new server", "1 UDP "+a)
+		time.Sleep(2 * time.Second)
+		readings := active.Readings()
+		standby.syncs(wire.UDP(toB(2)))
+		if time.Sleep(time.Minute); active.Readings() != readings {
+			t.Error("the table is still read although the service has a server")
+		}
+	})
+}
