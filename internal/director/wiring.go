@@ -2,6 +2,8 @@ package director
 
 import (
 	"log/slog"
+	"net/netip"
+	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director/attract/advertise"
@@ -124,6 +126,10 @@ type syncNode struct{ s *session }
 func (n syncNode) Programmed() bool { return n.s.candidacy.result().programmed }
 
 func (n syncNode) SharesIPVS() bool { return n.s.needsMarks(n.s.env.View().Host.Facts) }
+
+func (n syncNode) ResumeDrain(service netstate.ServiceKey, server netip.Addr, until time.Time) {
+	n.s.Plans.Worker.ResumeDrain(service, server, until)
+}
 
 // wireChecks creates the parts that examine this director and its real servers.
 func (s *session) wireChecks() {

@@ -164,6 +164,7 @@ func (r *reconciler) target(j *job, have netstate.Observation) (netstate.State, 
 	}
 	desired = desired.WithReportedWeights(r.feedback)
 	want, memory, next := plan.Evaluate(desired, have, known, j.entry.memory, time.Now())
+	j.entry.resumed.addTo(want, memory, desired, time.Now())
 	if j.entry.phase == planned {
 		want = j.answers.addTo(want, have.State)
 	}

@@ -83,6 +83,7 @@ type entry struct {
 	// confirmed means that desired came from the API server rather than from a checkpoint.
 	confirmed bool
 	memory    plan.Memory
+	resumed   resumedDrains
 	outcome   Outcome
 	// reports is the outcome's health information for other directors.
 	reports []gossip.HealthReport

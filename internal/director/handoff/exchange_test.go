@@ -54,6 +54,8 @@ func (n *syncingNode) WatchLink(context.Context, string) (<-chan netdev.Link, er
 func (n *syncingNode) Programmed() bool                                              { return true }
 func (n *syncingNode) SharesIPVS() bool                                              { return false }
 
+func (n *syncingNode) ResumeDrain(netstate.ServiceKey, netip.Addr, time.Time) {}
+
 func (n *syncingNode) Keys() []netstate.Key { return n.VIPs() }
 
 func (n *syncingNode) Transferred() uint32 { return n.transferred.Load() }

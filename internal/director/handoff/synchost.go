@@ -34,6 +34,8 @@ type Node interface {
 	Programmed() bool
 	// SharesIPVS reports whether kube-proxy has IPVS services for the VIPs too.
 	SharesIPVS() bool
+	// ResumeDrain is that of programmer.Worker.
+	ResumeDrain(service netstate.ServiceKey, server netip.Addr, until time.Time)
 }
 
 // syncHost describes the director to packages staleflows and bulksync. Their interfaces document its methods.

@@ -32,8 +32,10 @@ type director struct {
 	drainEnd atomic.Int64
 	// drainTimeout is 0 as long as server b is in the plan.
 	drainTimeout atomic.Int64
-	corrector    *Corrector
-	stop         func() error
+	// resumedUntil is the last argument of ResumeDrain in Unix seconds, and resumed counts its calls.
+	resumedUntil, resumed atomic.Int64
+	corrector             *Corrector
+	stop                  func() error
 }
 
 func (d *director) Programmed() bool                   { return !d.starting.Load() }
@@ -58,6 +60,11 @@ func (d *director) DrainTimeout(netstate.ServiceKey, netip.Addr) time.Duration {
 
 func (d *director) DrainRemaining(netstate.DestinationKey) (time.Duration, bool) {
 	return time.Until(time.Unix(d.drainEnd.Load(), 0)), d.drainEnd.Load() != 0
+}
+
+func (d *director) ResumeDrain(_ netstate.ServiceKey, _ netip.Addr, until time.Time) {
+	d.resumed.Add(1)
+	d.resumedUntil.Store(until.Unix())
 }
 
 func (d *director) start() {

@@ -53,10 +53,10 @@ func (t *tracker) learn(kind syncwire.Kind, answer syncwire.Record, match syncwi
 		s.confirm(answerTimeout, now)
 	case kind == syncwire.Present && answer.Timeout > 0:
 		// A standby ends a drain early only if it has no entries to lose.
-		s.method, s.flushed = answer.Flags&syncwire.MethodMask, false
+		s.method, s.flushed, s.draining = answer.Flags&syncwire.MethodMask, false, true
 		s.confirmedAt, s.keepUntil = now, now.Add(answer.Timeout)
 	case kind == syncwire.Present:
-		s.method = answer.Flags & syncwire.MethodMask
+		s.method, s.draining = answer.Flags&syncwire.MethodMask, false
 		s.confirm(gracePeriod, now)
 	}
 }

@@ -55,6 +55,8 @@ type Director interface {
 	// DrainTimeout returns how long another director may drain a server that the kernel lacks. It is 0 for a server
 	// that has only failed its health check.
 	DrainTimeout(service netstate.ServiceKey, server netip.Addr) time.Duration
+	// ResumeDrain adds a tunneled server that the kernel lacks, at weight 0 and until a time at the latest.
+	ResumeDrain(service netstate.ServiceKey, server netip.Addr, until time.Time)
 	// EntriesLost reports that this standby has deleted entries of a VIP that the active director still has.
 	EntriesLost(vip netip.Addr)
 }
@@ -67,6 +69,7 @@ type Corrector struct {
 	queue    chan syncwire.Message
 	// overflow is notified when the queue has lost a message.
 	overflow wakeup.Signal
+	demoted  wakeup.Signal
 	// added has the new VIPs, and removals the destinations that have left the kernel.
 	added    *wakeup.Set[netip.Addr]
 	removals *wakeup.Set[syncwire.Target]
@@ -85,7 +88,7 @@ func New(director Director, channel syncwire.Channel, warn func(error)) *Correct
 	c := &Corrector{
 		director: director, channel: channel, warn: warn, tracker: newTracker(director),
 		queue: make(chan syncwire.Message, maxQueued), added: wakeup.NewSet[netip.Addr](), removals: wakeup.NewSet[syncwire.Target](),
-		overflow: wakeup.NewSignal(), destinations: map[netip.Addr]map[netstate.DestinationKey]netstate.Destination{},
+		overflow: wakeup.NewSignal(), demoted: wakeup.NewSignal(), destinations: map[netip.Addr]map[netstate.DestinationKey]netstate.Destination{},
 	}
 	for _, key := range director.VIPs() {
 		c.UpdateVIP(key.Addr)
@@ -126,6 +129,20 @@ func (c *Corrector) UpdateVIP(vip netip.Addr) {
 	}
 }
 
+// Demoted reports that the director is no longer active for some VIPs. No record has described the templates that its
+// kernel has scheduled, so the Corrector reads them from the table.
+func (c *Corrector) Demoted() {
+	for _, key := range c.director.VIPs() {
+		state, _ := c.director.State(key.Addr)
+		for _, service := range state.Services {
+			if service.Persistence > 0 {
+				c.demoted.Notify()
+				return
+			}
+		}
+	}
+}
+
 // Kept returns the forwarding method of a server that the kernel lacks, but whose entries stay for now.
 func (c *Corrector) Kept(target syncwire.Target) (syncwire.Flags, bool) {
 	c.mu.Lock()
@@ -152,6 +169,8 @@ func (c *Corrector) Run(ctx context.Context) error {
 			out = c.update(func(t *tracker) { t.receive(m, time.Now()) })
 		case <-c.overflow:
 			out = c.update(func(t *tracker) { t.sweeps.everything = true })
+		case <-c.demoted:
+			out = c.update(func(t *tracker) { t.sweeps.templates = true })
 		case <-c.added.Signal:
 			out = c.update(func(t *tracker) { t.sweeps.programmed(c.added.Take()) })
 		case <-c.removals.Signal:

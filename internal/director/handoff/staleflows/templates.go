@@ -11,6 +11,9 @@ import (
 const (
 	// expiryTime is how long a template with the shortest timeout takes to disappear.
 	expiryTime = 1500 * time.Millisecond
+	// postponedExpiry is the timeout that the kernel sets and syncs for a template that cannot expire, because a
+	// connection refers to it (ip_vs_conn_expire in ip_vs_conn.c).
+	postponedExpiry = time.Minute
 	// maxTemplates takes about 10 MB. Further templates stay as the kernel has received them.
 	maxTemplates  = 1 << 18
 	pruneInterval = time.Minute
@@ -67,12 +70,27 @@ func (t *templates) observe(r syncwire.Record, match syncwire.Match, now time.Ti
 	return []syncwire.Record{r}
 }
 
+// describe returns the key and the value in inKernel of a template that the kernel has.
+func describe(seed maphash.Seed, r syncwire.Record, now time.Time) (uint64, template) {
+	return maphash.Comparable(seed, r.Flow), template{maphash.Comparable(seed, r.Server), now.Add(r.Timeout).Unix()}
+}
+
+// learn takes the templates that a sweep has listed. Without them, a client's move would look like a new client.
+func (t *templates) learn(listed map[uint64]template) {
+	for key, have := range listed {
+		if _, known := t.inKernel[key]; known || len(t.inKernel) < maxTemplates {
+			t.inKernel[key] = have
+		}
+	}
+}
+
 // due returns up to limit templates whose predecessors have expired.
 func (t *templates) due(now time.Time, limit int) (records []syncwire.Record) {
 	for flow, r := range t.replacing {
 		if now.Sub(r.at) >= expiryTime && len(records) < limit {
 			delete(t.replacing, flow)
-			t.inKernel[maphash.Comparable(t.seed, flow)] = template{maphash.Comparable(t.seed, r.Server), now.Add(r.Timeout).Unix()}
+			key, have := describe(t.seed, r.Record, now)
+			t.inKernel[key] = have
 			records = append(records, r.Record)
 		}
 	}
