@@ -56,7 +56,8 @@ func (s *session) wireForwarding(restored *checkpoint.Checkpoint) {
 	worker := s.Plans.Worker
 	s.vips = advertise.NewTable(len(s.env.View().Groups), s)
 	s.vips.Sync(worker.Store.Announceable()...)
-	s.relay = handoff.NewRelay(s.env, s.cfg.Kernel, worker, worker.Store.Schedulers, func() bool { return s.Plans.Planned(s.name) })
+	s.connSync = handoff.NewConnSync(s.env, s.cfg.Kernel, s.cfg.Network.Sync, worker.Store, syncNode{s}, &s.Urgent)
+	s.relay = handoff.NewRelay(s.env, s.cfg.Kernel, worker, worker.Store.Schedulers, func() bool { return s.Plans.Planned(s.name) }, s.connSync.Arrivals)
 	for _, key := range worker.Store.Keys() {
 		s.relay.UpdateVIP(key.Addr)
 	}
@@ -67,7 +68,6 @@ func (s *session) wireForwarding(restored *checkpoint.Checkpoint) {
 		Passwords: s.bgpPasswords,
 		Sloppy:    s.relay.Sloppy,
 	})
-	s.connSync = handoff.NewConnSync(s.env, s.cfg.Kernel, s.cfg.Network.Sync, worker.Store, syncNode{s}, &s.Urgent)
 	s.preparer = uplink.NewPreparer(s.env, uplink.PreparerConfig{
 		Kernel:       s.cfg.Kernel,
 		Worker:       worker,
@@ -126,6 +126,8 @@ type syncNode struct{ s *session }
 func (n syncNode) Programmed() bool { return n.s.candidacy.result().programmed }
 
 func (n syncNode) SharesIPVS() bool { return n.s.needsMarks(n.s.env.View().Host.Facts) }
+
+func (n syncNode) IsDown(node string) bool { return n.s.relay.IsDown(node) }
 
 func (n syncNode) ResumeDrain(service netstate.ServiceKey, server netip.Addr, until time.Time) {
 	n.s.Plans.Worker.ResumeDrain(service, server, until)

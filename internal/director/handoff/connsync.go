@@ -107,6 +107,17 @@ func (c *ConnSync) UpdateVIP(key netstate.Key) {
 	}
 }
 
+// Arrivals returns what has come from the other directors, or the zero value without connection sync.
+func (c *ConnSync) Arrivals() Arrivals {
+	c.mu.Lock()
+	e, running := c.exchange, c.state.Running
+	c.mu.Unlock()
+	if e == nil || !running {
+		return Arrivals{}
+	}
+	return e.arrivals()
+}
+
 func (c *ConnSync) currentExchange() *exchange {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -286,6 +297,9 @@ func (c *ConnSync) advanceTransfer() {
 		return
 	}
 	c.exchange.request()
+	if !c.Status().Cold {
+		c.exchange.cover()
+	}
 	if _, heardAt := c.exchange.status(); c.reportedCold {
 		c.mu.Lock()
 		c.heardAt = heardAt

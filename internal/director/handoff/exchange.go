@@ -3,6 +3,7 @@ package handoff
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,13 +27,16 @@ type exchange struct {
 	syncHost
 	// changed is notified when the transfer has made progress.
 	changed wakeup.Signal
-	// outages belongs to request.
+	// outages and greeted belong to request. greeted has the holders at the time of the last greeting.
 	outages outages
+	greeted []bulksync.Holder
 
 	mu       sync.Mutex
 	receiver *bulksync.Receiver
 	// heardAt is when a part of the transfer last arrived.
 	heardAt time.Time
+	// messageAt and recordsAt are those of Arrivals.
+	messageAt, recordsAt time.Time
 	// channel and corrector are nil unless the channel is open.
 	channel   syncwire.Channel
 	corrector *staleflows.Corrector
@@ -70,6 +74,7 @@ func (e *exchange) use(ctx context.Context, channel syncwire.Channel) error {
 	group.Go(func() error {
 		return channel.Listen(ctx, func(from netip.Addr, m syncwire.Message) {
 			corrector.Handle(m)
+			e.noteArrival(m)
 			if m.Note.Kind != 0 {
 				sender.Handle(m.Note)
 				e.receive(from, m.Note, channel)
@@ -83,6 +88,21 @@ func (e *exchange) set(channel syncwire.Channel, corrector *staleflows.Corrector
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.channel, e.corrector = channel, corrector
+}
+
+func (e *exchange) noteArrival(m syncwire.Message) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.messageAt = time.Now()
+	if len(m.Records) > 0 {
+		e.recordsAt = e.messageAt
+	}
+}
+
+func (e *exchange) arrivals() Arrivals {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return Arrivals{Complete: e.receiver.Leads(), MessageAt: e.messageAt, RecordsAt: e.recordsAt}
 }
 
 // receive counts the drops without holding mu, because that lists all UDP sockets of the node, and the director's
@@ -110,10 +130,14 @@ func (e *exchange) request() {
 		e.restart(allGroups)
 	}
 	e.mu.Lock()
-	channel := e.channel
+	channel, corrector := e.channel, e.corrector
 	groups := e.receiver.Update(holders, view.Candidacy.Candidate, time.Now())
 	e.mu.Unlock()
-	if groups == 0 || channel == nil {
+	if channel == nil {
+		return
+	}
+	e.followHolders(holders, channel, corrector)
+	if groups == 0 {
 		return
 	}
 	drops := channel.Drops()
@@ -123,6 +147,28 @@ func (e *exchange) request() {
 	if err := channel.SendToPeers(syncwire.Message{Note: syncwire.Note{Kind: syncwire.Request, Groups: groups}}); err != nil {
 		e.env.RetryLog.Warn("Failed to request the connections of the active director", "error", err)
 	}
+}
+
+// followHolders greets the peers with an empty message when a group has moved. Its new director thus learns that
+// multicast arrives, even if no connection is active.
+func (e *exchange) followHolders(holders []bulksync.Holder, channel syncwire.Channel, corrector *staleflows.Corrector) {
+	if slices.Equal(holders, e.greeted) {
+		return
+	}
+	for number, before := range e.greeted {
+		if before.Own && !holders[number].Own {
+			corrector.Demoted()
+		}
+	}
+	e.greeted = holders
+	_ = channel.SendToPeers(syncwire.Message{}) // Without the greeting, the relay only stays in place.
+}
+
+func (e *exchange) cover() {
+	maxIdle := e.maxIdle()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.receiver.Cover(maxIdle, time.Now())
 }
 
 // EntriesLost implements staleflows.Director.

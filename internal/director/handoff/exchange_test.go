@@ -38,12 +38,13 @@ type syncingNode struct {
 	*ConnSync
 	env *state.Env
 	// since is when the daemons started. spread makes the VIP's plan use mh.
-	since       time.Duration
-	spread      bool
-	peer        atomic.Pointer[peers.Set]
-	transferred atomic.Uint32
-	changes     atomic.Int32
-	stop        func()
+	since          time.Duration
+	spread         bool
+	peer           atomic.Pointer[peers.Set]
+	transferred    atomic.Uint32
+	changes        atomic.Int32
+	previousIsDown atomic.Bool
+	stop           func()
 }
 
 func (n *syncingNode) SyncConnections(context.Context, ipvs.Sync) (ipvs.SyncState, error) {
@@ -55,6 +56,8 @@ func (n *syncingNode) Programmed() bool                                         
 func (n *syncingNode) SharesIPVS() bool                                              { return false }
 
 func (n *syncingNode) ResumeDrain(netstate.ServiceKey, netip.Addr, time.Time) {}
+
+func (n *syncingNode) IsDown(string) bool { return n.previousIsDown.Load() }
 
 func (n *syncingNode) Keys() []netstate.Key { return n.VIPs() }
 

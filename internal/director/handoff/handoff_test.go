@@ -47,7 +47,7 @@ func newStandby(k *fakeKernel, w fakeWorker) *Relay {
 	env := statetest.NewEnv(1, &peers.Set{List: []peers.Peer{{Node: "lb-2", Address: statetest.Host(12), MAC: "02:00:00:00:00:0c"}}})
 	env.IsVIP = func(netip.Addr) bool { return true }
 	env.SetGroup(0, state.Group{Role: state.Role{Holder: "lb-2", Previous: "lb-2"}})
-	r := NewRelay(env, k, w, w.Schedulers, func() bool { return true })
+	r := NewRelay(env, k, w, w.Schedulers, func() bool { return true }, func() Arrivals { return Arrivals{} })
 	r.UpdateVIP(statetest.VIP(0, 1))
 	return r
 }
@@ -132,7 +132,7 @@ func TestSloppyModeStaysOnWithBGP(t *testing.T) {
 	env.Peers = func() peers.Set { return peers.Set{} }
 	env.SetGroup(0, state.Group{Role: state.Role{Previous: "lb-2"}})
 	w := fakeWorker{StatelessTCP: true, OtherTCP: true}
-	r := NewRelay(env, nil, w, w.Schedulers, func() bool { return true })
+	r := NewRelay(env, nil, w, w.Schedulers, func() bool { return true }, func() Arrivals { return Arrivals{} })
 	if mode, _ := r.Sloppy(); mode == nil || !mode.TCP || !mode.ICMP {
 		t.Errorf("a standby with both kinds of service has the sloppy mode %+v, want TCP and ICMP", mode)
 	}

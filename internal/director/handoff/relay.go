@@ -53,6 +53,7 @@ type Relay struct {
 	worker     Worker
 	schedulers func() programmer.Schedulers
 	planned    func() bool
+	arrivals   func() Arrivals
 
 	// mu is taken by the election, so it is never held during a kernel request.
 	mu sync.Mutex
@@ -65,6 +66,8 @@ type Relay struct {
 	// may be stale.
 	unprobed map[string]bool
 	probedAt time.Time
+	// ended has the Role.Since of each group whose relay is no longer needed. It stays so until the next change of role.
+	ended map[int]time.Time
 	// vips holds every VIP with any state in the kernel.
 	vips map[netip.Addr]struct{}
 	// desired was built from basis, and from vips unless stale is set.
@@ -92,10 +95,11 @@ type relayTarget struct {
 	moving bool
 }
 
-// NewRelay returns a Relay without VIPs. The planned function reports whether all plans are known.
-func NewRelay(env *state.Env, k RelayKernel, worker Worker, schedulers func() programmer.Schedulers, planned func() bool) *Relay {
+// NewRelay returns a Relay without VIPs. The planned function reports whether all plans are known, and arrivals is
+// that of ConnSync.
+func NewRelay(env *state.Env, k RelayKernel, worker Worker, schedulers func() programmer.Schedulers, planned func() bool, arrivals func() Arrivals) *Relay {
 	return &Relay{
-		env: env, kernel: k, worker: worker, schedulers: schedulers, planned: planned,
+		env: env, kernel: k, worker: worker, schedulers: schedulers, planned: planned, arrivals: arrivals, ended: map[int]time.Time{},
 		down: map[string]bool{}, suspended: map[string]gossip.Member{}, unprobed: map[string]bool{}, vips: map[netip.Addr]struct{}{},
 	}
 }
@@ -138,6 +142,13 @@ func (r *Relay) MarkDown(node string) {
 	if node != "" {
 		r.down[node] = true
 	}
+}
+
+// IsDown reports whether the node of a previous director has stopped answering.
+func (r *Relay) IsDown(node string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.down[node]
 }
 
 // Suspend is MarkDown for a node that may only be paused. It also ends when gossip hears the same process again.
@@ -212,7 +223,7 @@ func (r *Relay) Sync(ctx context.Context) {
 
 // desiredRelay returns the relay to program, or false if that cannot be decided yet.
 func (r *Relay) desiredRelay() (guard.Relay, bool) {
-	set, busy := r.env.Peers(), r.worker.Busy()
+	set, busy, arrivals := r.env.Peers(), r.worker.Busy(), r.arrivals()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.resume(set.Gossip)
@@ -221,8 +232,14 @@ func (r *Relay) desiredRelay() (guard.Relay, bool) {
 	if view.Host.Err != nil || !view.Host.Guarded || basis.link == "" || !view.Any(hasPrevious) {
 		return guard.Relay{}, false
 	}
-	for _, g := range view.Groups {
-		basis.groups = append(basis.groups, r.target(g.Role, set.ByNode(g.Previous)))
+	basis.groups = make([]relayTarget, len(view.Groups))
+	for number, g := range view.Groups {
+		if arrivals.relayIsUnneeded(number, g.Role, time.Now()) {
+			r.ended[number] = g.Since
+		}
+		if since, ended := r.ended[number]; !ended || !since.Equal(g.Since) {
+			basis.groups[number] = r.target(g.Role, set.ByNode(g.Previous))
+		}
 	}
 	for _, peer := range set.List {
 		basis.directors = append(basis.directors, peer.MACs()...)

@@ -1,17 +1,27 @@
 package handoff
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff/bulksync"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff/staleflows"
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
+)
+
+const (
+	// kernelTCPTimeout applies if the pool sets none.
+	kernelTCPTimeout = 15 * time.Minute
+	// refreshTime is how long a kernel may take to sync a connection that carries packets.
+	refreshTime = 15 * time.Second
 )
 
 // Store is the part of programmer.Store that connection sync uses.
@@ -34,6 +44,8 @@ type Node interface {
 	Programmed() bool
 	// SharesIPVS reports whether kube-proxy has IPVS services for the VIPs too.
 	SharesIPVS() bool
+	// IsDown is that of Relay.
+	IsDown(node string) bool
 	// ResumeDrain is that of programmer.Worker.
 	ResumeDrain(service netstate.ServiceKey, server netip.Addr, until time.Time)
 }
@@ -136,7 +148,28 @@ func (h syncHost) holders() []bulksync.Holder {
 	holders := make([]bulksync.Holder, len(view.Groups))
 	for number, g := range view.Groups {
 		peer := set.ByNode(g.Holder)
-		holders[number] = bulksync.Holder{Node: g.Holder, Epoch: g.Epoch, Unneeded: g.Leader || peer.OtherRack, Unsupported: peer.LacksTransfer}
+		holders[number] = bulksync.Holder{
+			Node: g.Holder, Epoch: g.Epoch, Unneeded: g.Leader || peer.OtherRack, Unsupported: peer.LacksTransfer && !g.Leader,
+			Own: g.Leader, Behind: g.Leader && h.othersMayHaveConnections(g.Role, set),
+		}
 	}
 	return holders
+}
+
+// othersMayHaveConnections reports whether another kernel may hold connections from before this director became active.
+func (h syncHost) othersMayHaveConnections(role state.Role, set peers.Set) bool {
+	if firstHolder := role.Previous == "" && role.Epoch <= 1; firstHolder {
+		return false
+	}
+	return !set.Known || slices.ContainsFunc(set.List, func(p peers.Peer) bool {
+		// The kernel of the previous director keeps its table while its pod is replaced.
+		up := p.Live || p.Node == role.Previous
+		return up && !h.IsDown(p.Node) && !p.Sync.Empty && !p.OtherRack
+	})
+}
+
+// maxIdle returns the longest time for which an open connection can go without a record.
+func (h syncHost) maxIdle() time.Duration {
+	timeouts := h.env.View().Pool.Timeouts
+	return max(cmp.Or(timeouts.TCP, kernelTCPTimeout), timeouts.TCPFin, timeouts.UDP) + refreshTime
 }

@@ -55,6 +55,8 @@ type SyncReport struct {
 	Ports int
 	// Failed is true if it cannot send.
 	Failed bool
+	// Empty is true if its kernel has only just begun to receive connections, as after a reboot.
+	Empty bool
 	// Forwards is true if it gets client traffic: it is active for a group, or has a BGP session.
 	Forwards bool
 }

@@ -87,7 +87,8 @@ func cold(director *v1alpha1.Director) bool {
 func syncReportOf(director *v1alpha1.Director) SyncReport {
 	reason := reasonOf(director, v1alpha1.ConditionConnectionsSynced)
 	failed := reason == v1alpha1.ReasonSyncFailed || reason == v1alpha1.ReasonSyncDaemonTaken
-	return SyncReport{Ports: int(director.Status.SyncPorts), Failed: failed, Forwards: forwards(director)}
+	empty := reason == "" || reason == v1alpha1.ReasonCold
+	return SyncReport{Ports: int(director.Status.SyncPorts), Failed: failed, Empty: empty, Forwards: forwards(director)}
 }
 
 // forwards is false for a dead director, whose status is stale.

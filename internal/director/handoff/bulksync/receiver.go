@@ -49,6 +49,8 @@ type Holder struct {
 	Epoch int64
 	// Unneeded means that there is nothing to receive: it is this director, or it is in another rack.
 	Unneeded bool
+	// Own means that it is this director. Behind means that another one may then have connections from before.
+	Own, Behind bool
 	// Unsupported means that its version has no Sender.
 	Unsupported bool
 }
@@ -61,6 +63,9 @@ type Status struct {
 	Complete bool
 	// Warm means that Complete has been true with a transfer from a peer. It stays true after a Restart.
 	Warm bool
+	// Late means that this director has become active for a group before it had that group's connections. Nobody
+	// transfers them, because only the active director's table is authoritative.
+	Late bool
 	// Failure is the worst among the other groups, and Node is the holder that it concerns.
 	Failure Failure
 	Node    string
@@ -72,6 +77,8 @@ type Receiver struct {
 	groups      []group
 	passes      map[netip.Addr]progress
 	requestedAt time.Time
+	// startedAt is the time of the first Update.
+	startedAt time.Time
 	// drops is the last known value of syncwire.Channel.Drops.
 	drops uint64
 	warm  bool
@@ -89,6 +96,10 @@ type group struct {
 	failure      Failure
 	// No attempt starts before retryAt. restartedAt is the start of the last one that Restart has caused.
 	retryAt, restartedAt time.Time
+	// interruptedAt is the last sign that records of the kernels got lost.
+	interruptedAt time.Time
+	// late is Status.Late.
+	late bool
 }
 
 func (g *group) received() bool { return g.whole >= neededPasses }
@@ -100,6 +111,8 @@ func (g *group) fail(failure Failure, now time.Time) {
 	g.failure, g.retryAt = failure, now.Add(retryInterval)
 	if failure == TooLarge {
 		g.retryAt = now.Add(tooLargeRetryInterval)
+	} else {
+		g.interruptedAt = now
 	}
 	g.heardAt, g.ended, g.lossy = time.Time{}, 0, 0
 }
@@ -128,6 +141,7 @@ func (r *Receiver) Restart(groups uint32, now time.Time) {
 	for number := range r.groups {
 		if has(groups, number) {
 			r.groups[number].restart(now)
+			r.groups[number].interruptedAt = now
 		}
 	}
 }
@@ -154,11 +168,11 @@ func (g *group) restart(now time.Time) {
 // Update takes the current holders, and returns the groups to request now. A director requests nothing until it is
 // ready, because the kernel needs its destinations to bind the entries.
 func (r *Receiver) Update(holders []Holder, ready bool, now time.Time) (request uint32) {
-	r.warm = r.Status().Warm
+	r.warm, r.startedAt = r.Status().Warm, cmp.Or(r.startedAt, now)
 	for number := range r.groups {
 		g, holder := &r.groups[number], holders[number]
 		if holder != g.holder {
-			*g = group{holder: holder, whole: g.whole, restartedAt: g.restartedAt}
+			g.setHolder(holder)
 		}
 		possible := ready && !holder.Unneeded && !holder.Unsupported
 		switch {
@@ -178,6 +192,40 @@ func (r *Receiver) Update(holders []Holder, ready bool, now time.Time) (request 
 	}
 	r.requestedAt = now
 	return request
+}
+
+func (g *group) setHolder(holder Holder) {
+	lacked := g.late || !g.holder.Own && !g.received()
+	*g = group{holder: holder, whole: g.whole, restartedAt: g.restartedAt, interruptedAt: g.interruptedAt, late: lacked && holder.Behind}
+}
+
+// Cover counts groups as received without a transfer, and so ends the requests for them. The caller waits until the
+// director is no longer cold, because Status.Warm follows.
+//
+// The kernels sync a connection whenever it carries packets. So after maxIdle, which is the longest time for which an entry can
+// go without a record, uninterrupted sync has brought all that are still open.
+func (r *Receiver) Cover(maxIdle time.Duration, now time.Time) {
+	for number := range r.groups {
+		g := &r.groups[number]
+		uninterrupted := now.Sub(g.interruptedAt)
+		// After a partition, the election first decides whether this director must receive the table of a rival.
+		authoritative := g.holder.Own && !g.late && uninterrupted >= silenceTimeout
+		noTransfer := g.late || g.holder.Unsupported || g.failure == TooLarge
+		covered := min(uninterrupted, now.Sub(r.startedAt)) >= maxIdle
+		if authoritative || noTransfer && covered {
+			g.whole, g.failure, g.late = neededPasses, NoFailure, false
+		}
+	}
+}
+
+// Leads returns a bit for each group for which this director is active, and has had all connections since it became so.
+func (r *Receiver) Leads() (groups uint32) {
+	for number, g := range r.groups {
+		if g.holder.Own && !g.late {
+			groups |= 1 << number
+		}
+	}
+	return groups
 }
 
 // SetDrops takes the value of syncwire.Channel.Drops before a request is sent.
@@ -241,6 +289,7 @@ func (g *group) endPass(kind syncwire.Kind, whole bool, now time.Time) {
 func (r *Receiver) Status() Status {
 	status := Status{Complete: true}
 	for number, g := range r.groups {
+		status.Late = status.Late || g.late
 		failure := g.failure
 		if g.holder.Unsupported {
 			failure = Unsupported

@@ -119,14 +119,17 @@ func Syncing(s handoff.SyncStatus, others []peers.Peer) conditions.Syncing {
 
 // incomplete returns why a warm director may lack idle connections, or the zero Failure.
 func incomplete(transfer bulksync.Status) conditions.Failure {
+	const untilCovered = "wait for the reason Synced before you reboot another director, which takes about the pool's tcpTimeout"
 	reason, cause := v1alpha1.ReasonTransferIncomplete, ""
 	sender := cmp.Or(transfer.Node, "the active director")
 	switch transfer.Failure {
 	case bulksync.NoFailure:
-		if transfer.Complete {
+		reason, cause = v1alpha1.ReasonWarmedUp, "their transfer has not finished yet"
+		if transfer.Late {
+			cause = "this director became active before their transfer; " + untilCovered
+		} else if transfer.Complete {
 			return conditions.Failure{}
 		}
-		reason, cause = v1alpha1.ReasonWarmedUp, "their transfer has not finished yet"
 	case bulksync.Unsupported:
 		reason, cause = v1alpha1.ReasonWarmedUp, sender+" has a version that cannot transfer them"
 	case bulksync.Silent:
@@ -134,7 +137,7 @@ func incomplete(transfer bulksync.Status) conditions.Failure {
 	case bulksync.Lossy:
 		cause = "messages from " + sender + " get lost; check the network, and the load of this node"
 	case bulksync.TooLarge:
-		cause = "the kernel of " + sender + " cannot list so many connections in time; Linux 6.14 and later can"
+		cause = "the kernel of " + sender + " cannot list so many connections in time; Linux 6.14 and later can; " + untilCovered
 	}
 	return conditions.Failure{Reason: reason, Message: "idle connections of other directors may be missing, because " + cause}
 }
