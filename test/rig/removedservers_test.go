@@ -5,6 +5,7 @@ package rig
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"syscall"
@@ -295,6 +296,88 @@ func (d *database) rebootDuringDrain(t *testing.T) {
 		t.Fatalf("the reboots leave only %s of the drain", left)
 	}
 	time.Sleep(time.Until(deadline) - 3*time.Second)
+	idle.wantOnly(t, network.RS1, network.RS2)
+	time.Sleep(time.Until(deadline))
+	wantEnded(t, func() { idle.wantOnly(t, network.RS1) })
+}
+
+// The previous director still has the server, so it would forward the relayed packets and sync their connections back.
+func TestReconnectionFromTheSamePortAfterAHandover(t *testing.T) {
+	rigtest.Long(t)
+	d := newDatabase(t, webVIP, webVIP6)
+	d.moveVIPs(t)
+	active, _ := d.roles(t)
+	time.Sleep(syncDelay)
+	ask := func(conn net.Conn) error {
+		rigtest.Must(t, conn.SetDeadline(time.Now().Add(time.Second)))
+		if _, err := fmt.Fprint(conn, "GET / HTTP/1.1\r\nHost: db\r\n\r\n"); err != nil {
+			return err
+		}
+		_, err := conn.Read(make([]byte, 1000))
+		return err
+	}
+	connect := func(client int) net.Conn {
+		conn, err := network.DialFrom(network.Client, func() int { return 5000 + client })(t.Context(), "tcp", rigtest.HTTP(d.vips[client%2]))
+		rigtest.Must(t, err)
+		t.Cleanup(func() { _ = conn.Close() })
+		rigtest.Must(t, conn.(*net.TCPConn).SetLinger(0))
+		rigtest.Must(t, ask(conn))
+		return conn
+	}
+	conns := make([]net.Conn, 6)
+	for client := range conns {
+		conns[client] = connect(client)
+	}
+	time.Sleep(syncDelay)
+	d.refuseChecks(t, active)
+	losses := make([]int, len(conns))
+	for end := time.Now().Add(2 * removalBound); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		for client, conn := range conns {
+			if ask(conn) != nil {
+				losses[client]++
+				_ = conn.Close()
+				conns[client] = connect(client)
+			}
+		}
+		if d.check != nil {
+			d.demote(t, d.Directors...)
+			d.check = nil
+		}
+	}
+	if slices.Max(losses) != 1 {
+		t.Errorf("the clients have lost %v connections, want one each if they used the demoted server", losses)
+	}
+}
+
+// The kernel drops the packets of a tunneled entry that has no destination.
+func TestTunnelDrainsAfterAReboot(t *testing.T) {
+	rigtest.Long(t)
+	const drain = 75 * time.Second
+	d := &database{pool: pool{rigtest.New(t, quickSync)}, vips: []string{webVIP, webVIP6}}
+	d.AddDirector(t)
+	d.AddDirector(t)
+	for _, server := range []string{network.RS1, network.RS2} {
+		rigtest.Sh(t, server, fmt.Sprintf("%s/realserver --state-dir %s run --once --vip %s,%s --tunnel --tunnel-from 192.168.11.16/29,fd00:11::20/124",
+			network.BinDir, network.StateDir(server), webVIP, webVIP6))
+	}
+	for i, vip := range d.vips {
+		d.Create(t, rigtest.Web(fmt.Sprint("db", i), vip, func(spec *v1alpha1.VirtualServerSpec) {
+			spec.ForwardingMethod, spec.HealthChecks = v1alpha1.ForwardingMethodTUN, nil
+		}))
+		d.AwaitReady(t, fmt.Sprint("db", i))
+	}
+	d.AwaitCandidates(t)
+	d.awaitSynced(t)
+	idle := d.open(t, 6)
+	_, standby := d.roles(t)
+	standby.PowerOff(t)
+	for i, first := range []string{rigtest.RS1IP, rigtest.RS1IPv6} {
+		d.Patch(t, d.VirtualServer(t, fmt.Sprint("db", i)), fmt.Sprintf(`{"spec":{"drain":{"timeout":%q},"realServers":[{"address":%q}]}}`, drain, first))
+	}
+	deadline := time.Now().Add(drain)
+	d.powerOn(t, standby)
+	d.loseActive(t)
+	time.Sleep(time.Until(deadline) - 12*time.Second)
 	idle.wantOnly(t, network.RS1, network.RS2)
 	time.Sleep(time.Until(deadline))
 	wantEnded(t, func() { idle.wantOnly(t, network.RS1) })

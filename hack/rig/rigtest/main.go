@@ -91,6 +91,8 @@ type Options struct {
 	Systemd string
 	// VirtualTime is that of rig.Config.
 	VirtualTime bool
+	// PreciseTimers lets a program wake between two ticks of the kernel, which makes an emulated guest slower.
+	PreciseTimers bool
 	// Native, if set, selects the native mode. It returns the files that appear in network.BinDir, by name.
 	Native func(context.Context) (map[string]string, error)
 }
@@ -145,7 +147,7 @@ func (o Options) config(ctx context.Context) (rig.Config, error) {
 	}
 	return rig.Config{
 		Product: *product, Commands: o.commands(), Tools: []string{"./hack/lab/responder"},
-		Files: files, Kernel: choice, MemoryMiB: 3072, CoarseTimers: true, VirtualTime: o.VirtualTime || *virtual,
+		Files: files, Kernel: choice, MemoryMiB: 3072, CoarseTimers: !o.PreciseTimers, VirtualTime: o.VirtualTime || *virtual,
 		Env: rig.EmulationEnv(), Progress: os.Stdout, Native: native, Systemd: systemd,
 	}, err
 }

@@ -22,6 +22,8 @@ const (
 	firstHeldPort, heldPorts = 8100, 3900
 
 	busyInterval = 2 * time.Second
+	// hurriedInterval is shorter than a tick of the kernel, which deletes an entry only if no packet arrives until the next.
+	hurriedInterval = time.Millisecond
 	// busyTimeout outlasts the retransmissions after any outage that a connection must survive.
 	busyTimeout = 15 * time.Second
 )
@@ -111,10 +113,15 @@ type held struct {
 	ports  []int
 	// stop waits until a busy connection has stopped sending.
 	stop func()
+	// hurry takes the period in which a busy connection sends at hurriedInterval.
+	hurry chan period
 
 	mu       sync.Mutex
 	observed lifecycle.Connection
 }
+
+// period has times of the capture's clock.
+type period struct{ from, until time.Duration }
 
 // open connects, and sends the first request.
 func (h *held) open(kind lifecycle.Kind, client string) error {
@@ -156,12 +163,19 @@ func (h *held) keepBusy() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var sending sync.WaitGroup
 	h.stop = func() { cancel(); sending.Wait() }
+	h.hurry = make(chan period, 1)
 	sending.Go(func() {
+		var hurried period
 		for {
+			pause := busyInterval
+			if now := h.capture.now(); now < hurried.until {
+				pause = min(pause, max(hurriedInterval, hurried.from-now))
+			}
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(busyInterval):
+			case hurried = <-h.hurry:
+			case <-time.After(pause):
 			}
 			if !h.use(busyTimeout) {
 				return

@@ -28,7 +28,7 @@ var (
 )
 
 func TestMain(m *testing.M) {
-	options := rigtest.Options{File: "../../../docs/guides", Kubectl: true, KubeProxy: true, SIPp: true, VirtualTime: true}
+	options := rigtest.Options{File: "../../../docs/guides", Kubectl: true, KubeProxy: true, SIPp: true, VirtualTime: true, PreciseTimers: true}
 	rigtest.Main(m, options)
 }
 

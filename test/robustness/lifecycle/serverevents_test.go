@@ -50,10 +50,26 @@ func (r *removal) mustEnd(e externalService, earliest, latest time.Duration) {
 	now := r.traffic.now()
 	r.deadline = now + latest
 	serverReturns := r.expectEnding(lifecycle.Ending{Service: e.name, Server: e.hosts()[r.index].name, From: now + earliest, Deadline: r.deadline})
+	r.hurry(e, period{now + earliest - time.Second, r.deadline + time.Second})
 	// Without any entry, mh hashes a connection to the same server again, and a persistent client may get it by chance.
 	if e.persistent || r.usesMaglev(e) {
 		r.returns = append(r.returns, serverReturns)
 	}
+}
+
+// hurry lets one busy connection to each VIP of a service send every millisecond while it must end. More of them, or for
+// longer, would saturate the guest's only CPU.
+func (r *removal) hurry(e externalService, during period) {
+	hurried := map[target]bool{}
+	for _, h := range r.connections.open {
+		c := h.snapshot()
+		affected := c.Service == e.name && c.Server == e.hosts()[r.index].name
+		if c.Kind == lifecycle.Busy && affected && !hurried[h.target] {
+			hurried[h.target] = true
+			h.hurry <- during
+		}
+	}
+	r.logf("%d connections to %s send every %s", len(hurried), e.name, hurriedInterval)
 }
 
 // try uses a third of the idle connections after the deadline, and a third after a takeover. The others stay
