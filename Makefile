@@ -250,6 +250,10 @@ test-rig-ci-3: LONG = -all
 test-rig-ci-1 test-rig-ci-2 test-rig-ci-3: test-rig-ci-%:
 	$(RIG) -timeout 80m -run "^($$(awk '$$1 == $* {print $$2}' test/rig/ci.txt | paste -sd'|'))\$$" ./test/rig -args -virtual-time $(LONG)
 
+.PHONY: test-busy
+test-busy: ## Remove servers whose clients send every millisecond, on a rig with precise timers. RUN and PRODUCT work as for test-rig.
+	$(RIG) -timeout $(VIRTUAL_TIMEOUT) -v -run '$(RUN)' ./test/busy -args $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
+
 .PHONY: test-counts
 test-counts: ## Compare the frames, API writes, watch traffic and memory of two simulated clusters, without emulation. PRODUCT works as for e2e.
 	$(NATIVE) -skip ^TestBench -args $(NATIVE_FLAGS)
@@ -295,6 +299,7 @@ else
 	$(MAKE) rig-releases
 	$(RIG) -timeout 150m ./test/rig -args -all -previous $(abspath out/previous/bin)
 endif
+	$(MAKE) test-busy RUN= PRODUCT=
 	$(MAKE) robustness FOR=3m
 	$(MAKE) robustness REPLAY=test/robustness/testdata
 	$(MAKE) robustness-lifecycle

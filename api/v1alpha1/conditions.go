@@ -360,13 +360,13 @@ const (
 	// the Director object or by gossip.
 	ReasonUnknownToPeer = "UnknownToPeer"
 
-	// ReasonSynced means that the active directors have transferred their connections to this one, or that
-	// there are none to transfer.
+	// ReasonSynced means that this director has all connections, so another one can reboot. They were transferred,
+	// there were none to transfer, or connection sync has run without interruption for spec.ipvs.tcpTimeout.
 	ReasonSynced = "Synced"
 
 	// ReasonWarmedUp means that the director has received connection sync messages for at least
-	// spec.election.preemption.delay, but may lack idle connections. Their transfer is still running, or the
-	// active director has a version without it.
+	// spec.election.preemption.delay, but may lack idle connections. Their transfer is still running, this
+	// director became active before it, or the active director has a version without it.
 	ReasonWarmedUp = "WarmedUp"
 
 	// ReasonTransferIncomplete is like ReasonWarmedUp, but the transfer has failed.

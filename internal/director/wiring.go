@@ -57,7 +57,8 @@ func (s *session) wireForwarding(restored *checkpoint.Checkpoint) {
 	s.vips = advertise.NewTable(len(s.env.View().Groups), s)
 	s.vips.Sync(worker.Store.Announceable()...)
 	s.connSync = handoff.NewConnSync(s.env, s.cfg.Kernel, s.cfg.Network.Sync, worker.Store, syncNode{s}, &s.Urgent)
-	s.relay = handoff.NewRelay(s.env, s.cfg.Kernel, worker, worker.Store.Schedulers, func() bool { return s.Plans.Planned(s.name) }, s.connSync.Arrivals)
+	planned := func() bool { return s.Plans.Planned(s.name) }
+	s.relay = handoff.NewRelay(s.env, s.cfg.Kernel, worker, worker.Store.Schedulers, planned, s.connSync.Arrivals)
 	for _, key := range worker.Store.Keys() {
 		s.relay.UpdateVIP(key.Addr)
 	}

@@ -97,7 +97,9 @@ type relayTarget struct {
 
 // NewRelay returns a Relay without VIPs. The planned function reports whether all plans are known, and arrivals is
 // that of ConnSync.
-func NewRelay(env *state.Env, k RelayKernel, worker Worker, schedulers func() programmer.Schedulers, planned func() bool, arrivals func() Arrivals) *Relay {
+func NewRelay(
+	env *state.Env, k RelayKernel, worker Worker, schedulers func() programmer.Schedulers, planned func() bool, arrivals func() Arrivals,
+) *Relay {
 	return &Relay{
 		env: env, kernel: k, worker: worker, schedulers: schedulers, planned: planned, arrivals: arrivals, ended: map[int]time.Time{},
 		down: map[string]bool{}, suspended: map[string]gossip.Member{}, unprobed: map[string]bool{}, vips: map[netip.Addr]struct{}{},

@@ -148,9 +148,9 @@ func (h syncHost) holders() []bulksync.Holder {
 	holders := make([]bulksync.Holder, len(view.Groups))
 	for number, g := range view.Groups {
 		peer := set.ByNode(g.Holder)
-		holders[number] = bulksync.Holder{
-			Node: g.Holder, Epoch: g.Epoch, Unneeded: g.Leader || peer.OtherRack, Unsupported: peer.LacksTransfer && !g.Leader,
-			Own: g.Leader, Behind: g.Leader && h.othersMayHaveConnections(g.Role, set),
+		holders[number] = bulksync.Holder{Node: g.Holder, Epoch: g.Epoch, Unneeded: peer.OtherRack, Unsupported: peer.LacksTransfer}
+		if g.Leader {
+			holders[number] = bulksync.Holder{Node: g.Holder, Epoch: g.Epoch, Unneeded: true, Own: true, Behind: h.othersMayHaveConnections(g.Role, set)}
 		}
 	}
 	return holders

@@ -195,7 +195,8 @@ func (r *Receiver) Update(holders []Holder, ready bool, now time.Time) (request 
 }
 
 func (g *group) setHolder(holder Holder) {
-	lacked := g.late || !g.holder.Own && !g.received()
+	wasWaiting := !g.holder.Own && !g.received()
+	lacked := g.late || wasWaiting
 	*g = group{holder: holder, whole: g.whole, restartedAt: g.restartedAt, interruptedAt: g.interruptedAt, late: lacked && holder.Behind}
 }
 
@@ -211,8 +212,8 @@ func (r *Receiver) Cover(maxIdle time.Duration, now time.Time) {
 		// After a partition, the election first decides whether this director must receive the table of a rival.
 		authoritative := g.holder.Own && !g.late && uninterrupted >= silenceTimeout
 		noTransfer := g.late || g.holder.Unsupported || g.failure == TooLarge
-		covered := min(uninterrupted, now.Sub(r.startedAt)) >= maxIdle
-		if authoritative || noTransfer && covered {
+		covered := noTransfer && min(uninterrupted, now.Sub(r.startedAt)) >= maxIdle
+		if authoritative || covered {
 			g.whole, g.failure, g.late = neededPasses, NoFailure, false
 		}
 	}
