@@ -8,7 +8,7 @@ import (
 )
 
 // Source is the version of this source tree. The chart and the changelog have the same one.
-const Source = "0.8.0"
+const Source = "0.9.0"
 
 // release is set by the linker in a release build.
 var release string
