@@ -45,13 +45,13 @@ func TestSyncedAfterARolloutDuringATransfer(t *testing.T) {
 	second.PowerOff(t)
 	held := p.Hold(t, rigtest.HTTP(webVIP), 10)
 	// The rollout begins before the first pass. Dropping the requests only widens that window.
-	addTable(t, first.Name, "requests", "type filter hook input priority 0\nudp length 36 udp dport 8848 drop")
+	rigtest.Sh(t, first.Name, "nft 'table inet requests { chain input { type filter hook input priority 0; udp length 36 udp dport 8848 drop; }; }'")
 	second.PowerOn(t)
 	second.AwaitCondition(t, v1alpha1.ConditionConnectionsSynced, v1alpha1.ReasonCold)
 	second.AwaitCondition(t, v1alpha1.ConditionCandidate, v1alpha1.ReasonCandidate)
 	first.Director.Replace(t)
 	p.AwaitHolder(t, second)
-	rigtest.Sh(t, first.Name, "nft flush table inet requests")
+	rigtest.Sh(t, first.Name, "nft delete table inet requests")
 	first.AwaitCondition(t, v1alpha1.ConditionConnectionsSynced, v1alpha1.ReasonSynced)
 	time.Sleep(20 * time.Second)
 	if reason := syncReason(t, second); reason != v1alpha1.ReasonWarmedUp {
