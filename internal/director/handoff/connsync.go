@@ -110,12 +110,14 @@ func (c *ConnSync) UpdateVIP(key netstate.Key) {
 // Arrivals returns what has come from the other directors, or the zero value without connection sync.
 func (c *ConnSync) Arrivals() Arrivals {
 	c.mu.Lock()
-	e, running := c.exchange, c.state.Running
+	e, daemons := c.exchange, c.state
 	c.mu.Unlock()
-	if e == nil || !running {
+	if e == nil || !daemons.Running {
 		return Arrivals{}
 	}
-	return e.arrivals()
+	arrivals := e.arrivals()
+	arrivals.Ports = daemons.Ports
+	return arrivals
 }
 
 func (c *ConnSync) currentExchange() *exchange {
@@ -274,7 +276,7 @@ func (c *ConnSync) restartExchange(ctx context.Context, daemon ipvs.SyncDaemon, 
 		return
 	}
 	e := &exchange{
-		syncHost: c.host, changed: c.recheck, outages: outages{},
+		syncHost: c.host, changed: c.recheck, outages: outages{}, messageAt: map[netip.Addr]time.Time{},
 		receiver: bulksync.NewReceiver(len(c.env.View().Groups), c.access.Transfers.Transferred()),
 	}
 	e.request()

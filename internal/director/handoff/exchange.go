@@ -2,6 +2,7 @@ package handoff
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -35,8 +36,10 @@ type exchange struct {
 	receiver *bulksync.Receiver
 	// heardAt is when a part of the transfer last arrived.
 	heardAt time.Time
-	// messageAt and recordsAt are those of Arrivals.
-	messageAt, recordsAt time.Time
+	// messageAt, recordsAt and dropped are those of Arrivals.
+	messageAt map[netip.Addr]time.Time
+	recordsAt time.Time
+	dropped   bool
 	// channel and corrector are nil unless the channel is open.
 	channel   syncwire.Channel
 	corrector *staleflows.Corrector
@@ -74,7 +77,7 @@ func (e *exchange) use(ctx context.Context, channel syncwire.Channel) error {
 	group.Go(func() error {
 		return channel.Listen(ctx, func(from netip.Addr, m syncwire.Message) {
 			corrector.Handle(m)
-			e.noteArrival(m)
+			e.noteArrival(from, m)
 			if m.Note.Kind != 0 {
 				sender.Handle(m.Note)
 				e.receive(from, m.Note, channel)
@@ -90,19 +93,19 @@ func (e *exchange) set(channel syncwire.Channel, corrector *staleflows.Corrector
 	e.channel, e.corrector = channel, corrector
 }
 
-func (e *exchange) noteArrival(m syncwire.Message) {
+func (e *exchange) noteArrival(from netip.Addr, m syncwire.Message) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.messageAt = time.Now()
+	e.messageAt[from] = time.Now()
 	if len(m.Records) > 0 {
-		e.recordsAt = e.messageAt
+		e.recordsAt = e.messageAt[from]
 	}
 }
 
 func (e *exchange) arrivals() Arrivals {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return Arrivals{Complete: e.receiver.Leads(), MessageAt: e.messageAt, RecordsAt: e.recordsAt}
+	return Arrivals{Complete: e.receiver.Leads(), MessageAt: maps.Clone(e.messageAt), RecordsAt: e.recordsAt, Dropped: e.dropped}
 }
 
 // receive counts the drops without holding mu, because that lists all UDP sockets of the node, and the director's
@@ -161,6 +164,10 @@ func (e *exchange) followHolders(holders []bulksync.Holder, channel syncwire.Cha
 		}
 	}
 	e.greeted = holders
+	drops := channel.Drops()
+	e.mu.Lock()
+	e.dropped = e.receiver.DroppedSinceRequest(drops)
+	e.mu.Unlock()
 	_ = channel.SendToPeers(syncwire.Message{}) // Without the greeting, the relay only stays in place.
 }
 

@@ -236,11 +236,12 @@ func (r *Relay) desiredRelay() (guard.Relay, bool) {
 	}
 	basis.groups = make([]relayTarget, len(view.Groups))
 	for number, g := range view.Groups {
-		if arrivals.relayIsUnneeded(number, g.Role, time.Now()) {
+		previous := set.ByNode(g.Previous)
+		if arrivals.relayIsUnneeded(number, g.Role, previous, time.Now()) {
 			r.ended[number] = g.Since
 		}
 		if since, ended := r.ended[number]; !ended || !since.Equal(g.Since) {
-			basis.groups[number] = r.target(g.Role, set.ByNode(g.Previous))
+			basis.groups[number] = r.target(g.Role, previous)
 		}
 	}
 	for _, peer := range set.List {

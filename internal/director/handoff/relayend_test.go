@@ -1,6 +1,7 @@
 package handoff
 
 import (
+	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,24 +25,35 @@ func handOver(from, to *syncingNode, previous peers.Peer) {
 func TestWhenTheRelayBecomesUnneeded(t *testing.T) {
 	const never = 2 * time.Minute
 	for name, tc := range map[string]struct {
-		standbyFor time.Duration
-		blocked    bool
+		standbyFor       time.Duration
+		blocked, dropped bool
+		change           func(previous *peers.Peer)
 		// records is how long the previous director keeps accepting connections.
 		records, want time.Duration
 	}{
-		"a synced standby":              {standbyFor: time.Minute, want: SyncDelay},
-		"a cold standby":                {want: never},
-		"multicast that has stopped":    {standbyFor: time.Minute, blocked: true, want: never},
-		"a router that moves late":      {standbyFor: time.Minute, records: 20 * time.Second, want: 19*time.Second + SyncDelay},
-		"clients on the other director": {standbyFor: time.Minute, records: never, want: maxRelayTime},
+		"a synced standby":                    {standbyFor: time.Minute, want: SyncDelay},
+		"a cold standby":                      {want: never},
+		"multicast that has stopped":          {standbyFor: time.Minute, blocked: true, want: never},
+		"a message that the daemon has lost":  {standbyFor: time.Minute, dropped: true, want: never},
+		"a predecessor with more ports":       {standbyFor: time.Minute, change: func(p *peers.Peer) { p.Sync.Ports = 2 }, want: never},
+		"messages only from a third director": {standbyFor: time.Minute, change: func(p *peers.Peer) { p.SyncAddress = p.SyncAddress.Prev() }, want: never},
+		"a router that moves late":            {standbyFor: time.Minute, records: 20 * time.Second, want: 19*time.Second + SyncDelay},
+		"clients on the other director":       {standbyFor: time.Minute, records: never, want: maxRelayTime},
 	} {
 		withActive(t, func(t *testing.T, p *syncingPool, active *syncingNode) {
 			n := p.boot("lb-2")
 			time.Sleep(tc.standbyFor)
 			p.network.Lose(func(*wire.Kernel, syncwire.Message) bool { return tc.blocked })
-			handOver(active, n, peers.Peer{Live: true})
+			previous := peers.Peer{Live: true, SyncAddress: netip.MustParseAddr("192.0.2.101")}
+			if tc.change != nil {
+				tc.change(&previous)
+			}
+			if tc.dropped {
+				n.Drop()
+			}
+			handOver(active, n, previous)
 			var age time.Duration
-			for ; age < never && !n.Arrivals().relayIsUnneeded(0, n.env.View().Groups[0].Role, time.Now()); age += time.Second {
+			for ; age < never && !n.Arrivals().relayIsUnneeded(0, n.env.View().Groups[0].Role, previous, time.Now()); age += time.Second {
 				if age < tc.records {
 					_ = active.SendToPeers(syncwire.Message{Records: []syncwire.Record{wire.Established(1, syncedVIP+":80", syncedServer)}})
 				}
@@ -67,7 +79,7 @@ func TestEndedRelayReturnsOnlyWithAnotherRole(t *testing.T) {
 			}
 		}
 		r.setRole(state.Role{Leader: true, Previous: "lb-2", Since: time.Now()})
-		arrivals = Arrivals{Complete: 1, MessageAt: time.Now()}
+		arrivals = Arrivals{Complete: 1, MessageAt: map[netip.Addr]time.Time{{}: time.Now()}}
 		want("after a handover", true)
 		time.Sleep(SyncDelay)
 		want("after the last records", false)

@@ -158,7 +158,8 @@ func (h syncHost) holders() []bulksync.Holder {
 
 // othersMayHaveConnections reports whether another kernel may hold connections from before this director became active.
 func (h syncHost) othersMayHaveConnections(role state.Role, set peers.Set) bool {
-	if firstHolder := role.Previous == "" && role.Epoch <= 1; firstHolder {
+	firstHolder := role.Previous == "" && role.Epoch <= 1
+	if firstHolder || set.ByNode(role.Previous).OtherRack {
 		return false
 	}
 	return !set.Known || slices.ContainsFunc(set.List, func(p peers.Peer) bool {

@@ -232,6 +232,10 @@ func (r *Receiver) Leads() (groups uint32) {
 // SetDrops takes the value of syncwire.Channel.Drops before a request is sent.
 func (r *Receiver) SetDrops(drops uint64) { r.drops = drops }
 
+// DroppedSinceRequest takes the value of syncwire.Channel.Drops, and reports whether the daemon has lost messages that no
+// transfer has replaced.
+func (r *Receiver) DroppedSinceRequest(drops uint64) bool { return drops > r.drops }
+
 // Handle takes the note of another director, and reports whether it is progress that is worth waiting for. After
 // the second pass that is not whole, it no longer is.
 // With syncwire.Last, drops is the current value of syncwire.Channel.Drops.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff/syncwire"
 	wire "github.com/lvs-operator/lvs-operator/internal/director/handoff/syncwire/syncwiretest"
 )
 
@@ -87,6 +88,23 @@ func TestBusyUDPFlowWaitsForTheNextServer(t *testing.T) {
 		standby.syncs(wire.UDP(toB(2)))
 		if time.Sleep(time.Minute); active.Readings() != readings {
 			t.Error("the table is still read although the service has a server")
+		}
+	})
+}
+
+func TestSweepKeepsWithinTheRateOfTheDaemon(t *testing.T) {
+	const entries, recordsPerEntry = 2000, 2
+	pair(t, func(t *testing.T, active, _ *director) {
+		active.Program(wire.State(t, vip, a))
+		for client := range entries {
+			active.Apply(toB(client))
+		}
+		s, began := newSweep(), time.Now()
+		s.seed, s.end[syncwire.NewResolver(active).Find(toB(0)).Target] = active.corrector.tracker.templates.seed, true
+		s.run(t.Context(), active, active.Kernel, nil)
+		active.want("after the sweep")
+		if took, want := time.Since(began), entries*recordsPerEntry*time.Second/syncwire.RecordsPerSecond; took < want {
+			t.Errorf("the sweep took %s, want at least %s", took, want)
 		}
 	})
 }

@@ -45,18 +45,10 @@ func (t *templates) pending() bool { return len(t.replacing) > 0 }
 
 // observe takes a template that the kernel has received, and returns the record that expires it if it is wrong.
 func (t *templates) observe(r syncwire.Record, match syncwire.Match, now time.Time) []syncwire.Record {
-	t.prune(now)
-	key := maphash.Comparable(t.seed, r.Flow)
-	have, known := t.inKernel[key]
-	if !known && len(t.inKernel) >= maxTemplates {
+	have, tracked := t.apply(r, now)
+	if !tracked {
 		return nil
 	}
-	if !known || have.expires < now.Unix() {
-		have.server = maphash.Comparable(t.seed, r.Server)
-	}
-	have.expires = now.Add(r.Timeout).Unix()
-	t.inKernel[key] = have
-
 	r.Server = match.TemplateServer(r)
 	// This record has renewed a template that was about to expire.
 	_, interrupted := t.replacing[r.Flow]
@@ -68,6 +60,21 @@ func (t *templates) observe(r syncwire.Record, match syncwire.Match, now time.Ti
 	t.replacing[r.Flow] = received{r, now}
 	r.Timeout = time.Second
 	return []syncwire.Record{r}
+}
+
+// apply follows what the kernel does with a record. It returns the resulting template, or false if there are too many.
+func (t *templates) apply(r syncwire.Record, now time.Time) (have template, tracked bool) {
+	t.prune(now)
+	key, next := describe(t.seed, r, now)
+	have, known := t.inKernel[key]
+	if !known && len(t.inKernel) >= maxTemplates {
+		return have, false
+	}
+	if known && have.expires >= now.Unix() {
+		next.server = have.server
+	}
+	t.inKernel[key] = next
+	return next, true
 }
 
 // describe returns the key and the value in inKernel of a template that the kernel has.

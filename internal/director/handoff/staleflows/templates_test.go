@@ -40,3 +40,16 @@ func TestMoveOfATemplateThatNoRecordHasDescribed(t *testing.T) {
 		})
 	}
 }
+
+// The active director's kernel postpones a template too, while a connection outlasts the persistence.
+func TestMoveAfterALongConnection(t *testing.T) {
+	pair(t, func(_ *testing.T, active, standby *director) {
+		postponed := wire.Template(wire.Established(1, web, a), 0)
+		postponed.Timeout = time.Minute
+		active.syncs(postponed)
+		time.Sleep(5 * time.Minute)
+		active.syncs(wire.Template(toB(1), 0))
+		time.Sleep(2 * time.Second)
+		standby.want("after the client's return", "1 template "+b)
+	})
+}
