@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -49,7 +50,11 @@ func newSite(t *testing.T) *site {
 	s.AddDirector(t)
 	for _, server := range []string{network.RS1, network.RS2} {
 		s.passCheck(server)
-		s.discard(server)
+		s.discard(server, "tcp4")
+		s.discard(server, "tcp6")
+		// The server does not answer, so delayed acknowledgments would make a client pause.
+		rigtest.Sh(t, server, fmt.Sprintf(`ip route add 192.168.11.10 dev eth0 quickack 1; ip route add fd00:11::10 dev eth0 quickack 1
+nft 'table inet discard { chain input { type filter hook input priority 1; udp dport %d drop; }; }'`, port))
 	}
 	for i, vip := range vips {
 		s.Serve(t, rigtest.Web(fmt.Sprint("db", i), vip, func(spec *v1alpha1.VirtualServerSpec) {
@@ -67,9 +72,12 @@ func newSite(t *testing.T) *site {
 }
 
 // discard lets a server read all that it receives.
-func (s *site) discard(server string) {
-	listener, err := network.Listen(s.t.Context(), server, fmt.Sprint(":", port))
-	rigtest.Must(s.t, err)
+func (s *site) discard(server, family string) {
+	var listener net.Listener
+	rigtest.Must(s.t, network.Do(server, func() (err error) {
+		listener, err = net.Listen(family, fmt.Sprint(":", port))
+		return err
+	}))
 	s.t.Cleanup(func() { _ = listener.Close() })
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
@@ -77,9 +85,6 @@ func (s *site) discard(server string) {
 			go func() { _, _ = io.Copy(io.Discard, conn) }()
 		}
 	}()
-	// The server does not answer, so delayed acknowledgments would make a client pause.
-	rigtest.Sh(s.t, server, fmt.Sprintf(`ip route add 192.168.11.10 dev eth0 quickack 1; ip route add fd00:11::10 dev eth0 quickack 1
-nft 'table inet discard { chain input { type filter hook input priority 1; udp dport %d drop; }; }'`, port))
 }
 
 func (s *site) passCheck(server string) { s.checks[server] = rigtest.Respond(s.t, server, ":81") }
@@ -139,7 +144,7 @@ func (s *site) newClients() *clients {
 
 // connect adds two connections to each VIP.
 func (s *site) connect(c *clients, protocol string) {
-	for _, vip := range append(vips, vips...) {
+	for _, vip := range slices.Repeat(vips, 2) {
 		socket, err := network.Dial(network.Client)(s.t.Context(), protocol, netip.AddrPortFrom(netip.MustParseAddr(vip), port).String())
 		rigtest.Must(s.t, err)
 		s.t.Cleanup(func() { _ = socket.Close() })
