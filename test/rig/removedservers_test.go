@@ -339,8 +339,9 @@ func TestReconnectionFromTheSamePortAfterAHandover(t *testing.T) {
 				conns[client] = connect(client)
 			}
 		}
+		// The standby has forwarded a packet of each connection by now, and removes the server before it syncs them.
 		if d.check != nil {
-			d.demote(t, d.Directors...)
+			rigtest.Terminate(t, d.check, syscall.SIGKILL)
 			d.check = nil
 		}
 	}
