@@ -106,6 +106,10 @@ func TestValuesOfD43b9584KeepTheirEffect(t *testing.T) {
 		"- --internal-clients\n        - Auto\n", "size-table", "--bits=18")
 }
 
+func TestValuesOf549e6c6fKeepTheirEffect(t *testing.T) {
+	wantRendered(t, render(t, chart, "--values", "testdata/549e6c6f/every-value.yaml"), "--excluded-standby", "persistenceAtZeroWeight: Keep")
+}
+
 func wantRendered(t *testing.T, rendered string, texts ...string) {
 	t.Helper()
 	for _, want := range texts {
@@ -118,7 +122,7 @@ func wantRendered(t *testing.T, rendered string, texts ...string) {
 // TestReusedValuesYieldCurrentDefaults imitates helm upgrade --reuse-values, which replaces the
 // chart's values.yaml with that of the installed release.
 func TestReusedValuesYieldCurrentDefaults(t *testing.T) {
-	for _, release := range []string{"0305ef6", "2726f18", "14dc05b5", "08f17e4d", "130f3478", "d43b9584"} {
+	for _, release := range []string{"0305ef6", "2726f18", "14dc05b5", "08f17e4d", "130f3478", "d43b9584", "549e6c6f"} {
 		t.Run(release, func(t *testing.T) { wantCurrentDefaults(t, release) })
 	}
 }
