@@ -52,7 +52,7 @@ FROM ?= 00d803c
 # The oldest version that supports Services of type LoadBalancer.
 SERVICES_FROM ?= 0305ef6
 # The last released version, to which a rollback returns.
-ROLLBACK_TO ?= d43b9584
+ROLLBACK_TO ?= 549e6c6f
 
 E2E = $(GO) test -tags e2e -count=1 -parallel 3
 # Parts can run at the same time, each in a lab with a name of its own.
@@ -241,6 +241,7 @@ rig-releases:
 	$(GO) -C out/previous build -buildvcs=false -o bin/ ./cmd/director ./cmd/realserver
 	$(call build_release,0.3.0,2726f18)
 	$(call build_release,0.6.0,130f3478)
+	$(call build_release,0.7.0,d43b9584)
 
 .PHONY: test-rig-ci test-rig-ci-1 test-rig-ci-2
 test-rig-ci: ## Run one scenario of test-rig-virtual for each main feature. test/rig/ci.txt lists them.

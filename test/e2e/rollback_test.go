@@ -10,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
@@ -61,7 +60,6 @@ func upgradeAndRollBack(t *testing.T, directors int) {
 	wantOpen()
 	callers = append(callers, mail.callFromVIP(t, director1, worker)...)
 	wantEchoes(t, callers)
-	s.awaitPodAddresses(t, callers)
 	s.wantNoFailure(t, "rollback", addresses, func() {
 		noError(t, next.Helm(t.Context(), "rollback", deploy.Release, "--namespace", deploy.Namespace))
 		s.awaitImage(t, func(image string) bool { return image == earlier })
@@ -75,20 +73,6 @@ func upgradeAndRollBack(t *testing.T, directors int) {
 	s.awaitAnswers(t, outsideClient(cluster.Far), map[string]string{httpAddress(s.awaitAddress(t, added)): "web-"})
 	noError(t, s.api.Delete(t.Context(), s.virtualServer(t, "direct")))
 	await(t, 3*time.Minute, func() string { return s.run(t, director1, "ip", "route", "show", "table", "local", rollbackVIP) })
-}
-
-// awaitPodAddresses waits for the end of the callers' postStart hooks. An agent of 0.7.0 that starts earlier ends their
-// connections if the container runtime takes more than a second to answer.
-func (s *suite) awaitPodAddresses(t *testing.T, callers []caller) {
-	for _, c := range callers {
-		await(t, 3*time.Minute, func() string {
-			noError(t, s.api.Get(t.Context(), client.ObjectKeyFromObject(c.pod), c.pod))
-			if c.pod.Status.PodIP == "" {
-				return "the status of pod " + c.pod.Name + " has no address"
-			}
-			return ""
-		})
-	}
 }
 
 // awaitAllDirectors waits until a restart of any director should go unnoticed.

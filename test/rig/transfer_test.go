@@ -150,10 +150,14 @@ func TestTransferWithoutMulticast(t *testing.T) {
 	})
 }
 
-// Connections stay open through an upgrade from the last release, reboots with this version, and a rollback.
+// Connections stay open through an upgrade from an earlier release, reboots with this version, and a rollback.
 func TestUpgradeAndRollbackUnderHeldConnections(t *testing.T) {
 	rigtest.Long(t)
-	previous := rigtest.Previous(t, "director")
+	t.Run("the last release", func(t *testing.T) { upgradeAndRollBack(t, rigtest.Previous(t, "director")) })
+	t.Run("a release without the transfer", func(t *testing.T) { upgradeAndRollBack(t, rigtest.Previous(t, "0.7.0/director")) })
+}
+
+func upgradeAndRollBack(t *testing.T, previous string) {
 	d := &database{pool: pool{rigtest.New(t)}, vips: []string{webVIP, webVIP6}}
 	for range 2 {
 		node := d.AddDirectorNode(t)
