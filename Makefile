@@ -242,6 +242,7 @@ rig-releases:
 	$(call build_release,0.3.0,2726f18)
 	$(call build_release,0.6.0,130f3478)
 	$(call build_release,0.7.0,d43b9584)
+	$(call build_release,0.8.0,549e6c6f)
 
 .PHONY: test-rig-ci test-rig-ci-1 test-rig-ci-2
 test-rig-ci: ## Run one scenario of test-rig-virtual for each main feature. test/rig/ci.txt lists them.

@@ -10,6 +10,14 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
+const (
+	// maxVacancy is how long a destination of a netstate.Ordered scheduler outlasts its pods. A client that reconnects
+	// from the same port waits that long, because its connection entry still leads to the destination.
+	maxVacancy = 30 * time.Second
+	// minVacancyEnd separates the Unix times of VacancyEnd from connection limits that another program has set.
+	minVacancyEnd = 1 << 29
+)
+
 // drain keeps removed destinations at weight 0 until their last connection ends or the service's
 // DrainTimeout expires. This applies to servers that were disabled, removed from the spec or are
 // terminating, and to a sorry server that is no longer needed. It does not apply to failed servers,
@@ -19,8 +27,8 @@ import (
 // removal does not restart the timeout.
 //
 // A netstate.Ordered scheduler needs the same hash table on all directors, and adding a destination
-// reinserts all later ones. There, a destination stays until the timeout expires, even if it is idle or its
-// pods are gone. A node whose pod is replaced within that time only changes its weight.
+// reinserts all later ones. There, a destination stays even if it is idle, and for up to maxVacancy
+// after its pods are gone. A node whose pod is replaced within that time keeps its place.
 func (e *evaluation) drain() {
 	e.recordPods()
 	for key := range e.have.Destinations {
@@ -43,14 +51,25 @@ type PodAddress struct {
 	Addr netip.Addr
 }
 
-// recordPods omits pods in the host network, whose connections the node's kernel finishes after their exit.
+// endsWithPod reports whether the end of a server's pod shortens its drain. The node's kernel finishes the connections
+// of a pod in the host network after its exit. Only a netstate.Ordered scheduler leaves it time for that.
+func (e *evaluation) endsWithPod(service netstate.ServiceKey, server Server) bool {
+	isPod := server.Pod != "" && !IsNodeServer(server.Pod)
+	return isPod && (!server.HostNetwork || e.ordered(service))
+}
+
+// recordPods notes the pods behind each destination.
 func (e *evaluation) recordPods() {
 	if e.health.PodRuns == nil {
 		return
 	}
 	e.later.Pods = map[netstate.DestinationKey][]PodAddress{}
 	for key, server := range e.desired.Servers {
-		if _, used := e.desired.State.Destinations[key]; !used || server.Pod == "" || server.HostNetwork {
+		_, used := e.desired.State.Destinations[key]
+		_, inKernel := e.have.Destinations[key]
+		// After a restart, only the plan names the terminating or disabled pod of a draining destination.
+		adopted := inKernel && e.memory.Pods[key] == nil
+		if behind := used || adopted; !behind || !e.endsWithPod(key.Service, server) {
 			continue
 		}
 		pod := PodAddress{types.NamespacedName{Namespace: e.desired.Owners[key.Service].Namespace, Name: server.Pod}, key.Addr}
@@ -80,7 +99,7 @@ func (e *evaluation) lostItsPods(key netstate.DestinationKey) bool {
 	return !slices.ContainsFunc(pods, e.health.PodRuns)
 }
 
-// keepDraining keeps a destination at weight 0. It returns false if the timeout has expired.
+// keepDraining keeps a destination at weight 0. It returns false if the timeout or its vacancy has expired.
 func (e *evaluation) keepDraining(key netstate.DestinationKey, timeout time.Duration) bool {
 	since, known := e.memory.Draining[key]
 	if !known {
@@ -92,8 +111,33 @@ func (e *evaluation) keepDraining(key netstate.DestinationKey, timeout time.Dura
 	}
 	destination := e.have.Destinations[key]
 	destination.Weight = 0
+	if end, vacant := e.vacancyEnd(key); vacant {
+		if !e.now.Before(end) {
+			return false
+		}
+		destination.Upper = uint32(end.Unix())
+	}
 	e.want.Destinations[key] = destination
 	return true
+}
+
+// vacancyEnd is VacancyEnd, but also covers a destination that has just lost its pods.
+func (e *evaluation) vacancyEnd(key netstate.DestinationKey) (time.Time, bool) {
+	latest := e.now.Add(maxVacancy)
+	end, recorded := VacancyEnd(e.have.Destinations[key])
+	// A recorded end is later only if the clock has been set back.
+	if recorded && end.Before(latest) {
+		return end, true
+	}
+	return latest, recorded || e.have.Services[key.Service].Ordered() && e.lostItsPods(key)
+}
+
+// VacancyEnd returns the time at which a destination that has lost its pods leaves the kernel, or false for any other.
+//
+// A new process cannot know which pods a removed destination had, and earlier versions reject a checkpoint with
+// a new field. The kernel therefore holds this time, as an upper threshold that no connection count reaches.
+func VacancyEnd(destination netstate.Destination) (time.Time, bool) {
+	return time.Unix(int64(destination.Upper), 0), destination.Upper >= minVacancyEnd
 }
 
 // isRemoved reports whether a drainable destination has left a service that still exists.
