@@ -55,7 +55,8 @@ type PodAddress struct {
 // of a pod in the host network after its exit. Only a netstate.Ordered scheduler leaves it time for that.
 func (e *evaluation) endsWithPod(service netstate.ServiceKey, server Server) bool {
 	isPod := server.Pod != "" && !IsNodeServer(server.Pod)
-	return isPod && (!server.HostNetwork || e.ordered(service))
+	needsKernel := server.HostNetwork && !e.ordered(service)
+	return isPod && !needsKernel
 }
 
 // recordPods notes the pods behind each destination.
@@ -129,7 +130,8 @@ func (e *evaluation) vacancyEnd(key netstate.DestinationKey) (time.Time, bool) {
 	if recorded && end.Before(latest) {
 		return end, true
 	}
-	return latest, recorded || e.have.Services[key.Service].Ordered() && e.lostItsPods(key)
+	vacated := e.have.Services[key.Service].Ordered() && e.lostItsPods(key)
+	return latest, recorded || vacated
 }
 
 // VacancyEnd returns the time at which a destination that has lost its pods leaves the kernel, or false for any other.

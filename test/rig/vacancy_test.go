@@ -73,8 +73,8 @@ type fixedClient struct {
 
 // connectTo tries source ports until each VIP has led one to the pod.
 func (s *maglevSite) connectTo(t *testing.T, host string, pod *corev1.Pod) (clients []fixedClient) {
-	for _, vip := range s.vips {
-		for port := 9000 + 100*s.pods; ; port++ {
+	for i, vip := range s.vips {
+		for port := 9000 + 100*s.pods + 50*i; ; port++ {
 			options := load.Options{Address: rigtest.HTTP(vip), Dial: network.DialFrom(host, func() int { return port })}
 			held, err := load.Hold(t.Context(), options, 1)
 			rigtest.Must(t, err)
@@ -172,6 +172,17 @@ func TestMaglevClientWithFixedPort(t *testing.T) {
 			}
 		})
 	})
+	t.Run("a rebooted standby takes over", func(t *testing.T) {
+		s.AwaitCandidates(t)
+		pod := s.addPod(t)
+		clients := s.connectTo(t, network.Client, pod)
+		_, standby := s.roles(t)
+		standby.PowerOff(t)
+		s.wantBoundedWait(t, pod, clients, func() {
+			s.powerOn(t, standby)
+			s.loseActive(t)
+		})
+	})
 }
 
 // newMixedMaglevSite replaces the second director with 0.8.0, which keeps a node without pods for the whole drain.
@@ -209,6 +220,7 @@ func wantSameServers(t *testing.T, event func(), all ...*load.Held) {
 	}
 }
 
+// Only synced connections are safe, because a director schedules an unknown one by its own table.
 func TestDifferingMaglevTablesInTakeovers(t *testing.T) {
 	rigtest.Long(t)
 	s := newMixedMaglevSite(t, pool{rigtest.New(t, quickSync)}, webVIP)
@@ -216,6 +228,7 @@ func TestDifferingMaglevTablesInTakeovers(t *testing.T) {
 	for range 2 {
 		active, standby := s.roles(t)
 		held = append(held, s.Hold(t, rigtest.HTTP(webVIP), 40))
+		time.Sleep(syncDelay)
 		wantSameServers(t, func() {
 			active.Cordon(t, true)
 			s.AwaitHolder(t, standby)
@@ -236,12 +249,15 @@ func TestDifferingMaglevTablesWithBGP(t *testing.T) {
 	b.awaitSpread(t, spreadVIP)
 	earlier := s.makeTablesDiffer(t, network.Far)
 	for _, node := range s.Directors {
-		wantSameServers(t, func() {
-			wantNoFailures(t, b.keepsConnections(t, spreadAddress, func() {
-				node.Cordon(t, true)
-				awaitNextHops(t, spreadVIP, b.except(node)...)
-			}))
-		}, earlier)
+		t.Run("without "+node.Name, func(t *testing.T) {
+			wantSameServers(t, func() {
+				wantNoFailures(t, b.keepsConnections(t, spreadAddress, func() {
+					time.Sleep(syncDelay)
+					node.Cordon(t, true)
+					awaitNextHops(t, spreadVIP, b.except(node)...)
+				}))
+			}, earlier)
+		})
 		node.Cordon(t, false)
 		b.awaitSpread(t, spreadVIP)
 	}
