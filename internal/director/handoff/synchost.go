@@ -70,7 +70,11 @@ func (h syncHost) DrainRemaining(key netstate.DestinationKey) (time.Duration, bo
 	outcome, _ := h.store.Outcome(key.Service.Key)
 	desired, _ := h.store.Plan(key.Service.Key)
 	since, draining := outcome.Draining[key]
-	return max(desired.Policy(key.Service).DrainTimeout-time.Since(since), 0), draining
+	remaining := desired.Policy(key.Service).DrainTimeout - time.Since(since)
+	if end, vacant := plan.VacancyEnd(outcome.State.Destinations[key]); vacant {
+		remaining = min(remaining, time.Until(end))
+	}
+	return max(remaining, 0), draining
 }
 
 func (h syncHost) DrainTimeout(service netstate.ServiceKey, server netip.Addr) time.Duration {
