@@ -66,8 +66,10 @@ type BGP struct {
 // +kubebuilder:validation:XValidation:rule="self in ['no-export', 'no-advertise'] || self.matches('^[0-9]{1,10}(:[0-9]{1,10}){1,2}$') && self.split(':', 3).all(n, int(n) <= (self.indexOf(':') == self.lastIndexOf(':') ? 65535 : 4294967295))",message="must be A:B with numbers up to 65535, A:B:C with numbers up to 4294967295, no-export or no-advertise"
 type BGPCommunity string
 
-// BGPPeer is a router. Changing its address, AS numbers, port, families, sourceNetwork, hops or password
-// restarts its sessions.
+// BGPPeer is a router. Changing its address, AS numbers, port, families, sourceNetwork, hops, password or
+// gracefulRestart restarts its sessions.
+//
+// +kubebuilder:validation:XValidation:rule="!has(self.bfd) || !has(self.gracefulRestart)",message="gracefulRestart cannot be combined with bfd"
 type BGPPeer struct {
 	// name identifies the peer in statuses and metrics.
 	// +kubebuilder:validation:MinLength=1
@@ -154,6 +156,26 @@ type BGPPeer struct {
 	// detects a dead director after interval times multiplier.
 	// +optional
 	BFD *BFD `json:"bfd,omitempty"`
+
+	// gracefulRestart makes the router keep a director's routes while its process restarts. It is off by
+	// default, and meant for a pool with one director, because it slows the takeover after a crash. It
+	// cannot be combined with bfd, with which routers differ in whether they keep the routes.
+	// +optional
+	GracefulRestart *BGPGracefulRestart `json:"gracefulRestart,omitempty"`
+}
+
+// BGPGracefulRestart configures graceful restart (RFC 4724).
+type BGPGracefulRestart struct {
+	// restartTime is how long the router keeps the routes of a stopped or killed director, in whole seconds.
+	// It must cover the start of the next pod, including the image pull. Defaults to 120s. The valid range
+	// is 10s to 1h.
+	// +kubebuilder:default="120s"
+	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:MaxLength=32
+	// +kubebuilder:validation:Pattern=`^([0-9]{1,9}(s|m|h))+$`
+	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('10s') && duration(self) <= duration('1h')",message="must be from 10s to 1h"
+	// +optional
+	RestartTime metav1.Duration `json:"restartTime,omitzero"`
 }
 
 // TTLSecurity enables or disables the Generalized TTL Security Mechanism.

@@ -55,6 +55,9 @@ func bgpPeerOf(spec *v1alpha1.BGPPeer) bgp.Peer {
 		peer.BFDInterval = spec.BFD.Interval.Duration
 		peer.BFDMultiplier = uint8(spec.BFD.Multiplier)
 	}
+	if spec.GracefulRestart != nil {
+		peer.RestartTime = spec.GracefulRestart.RestartTime.Duration
+	}
 	return peer
 }
 

@@ -163,6 +163,9 @@ func (c *cluster) directorConfig(k *kernel.Client, log *slog.Logger) director.Co
 		BGP: func(ctx context.Context, id bgp.Identity, changed func()) (bgproutes.Speaker, error) {
 			return speaker.Start(ctx, id, log, changed)
 		},
+		Removed: func(ctx context.Context) bool {
+			return isRemoved(ctx, c.director, c.live, o.node, c.installation(c.live), log)
+		},
 	}
 }
 

@@ -24,30 +24,37 @@ const (
 	withdrawInterval = time.Second
 )
 
-// stoppedDirector is the part of director.Director that is used after Run has returned.
+// stoppedDirector is the part of director.Director that is used at exit.
 type stoppedDirector interface {
 	MembershipKnown() bool
 	PoolName() string
 	Cleanup(context.Context) error
 }
 
-// cleanupIfRemoved cleans up the node at exit if the director had left its pool, or if the API
-// server shows that the node should no longer run one. Without a response, everything stays.
+// isRemoved reports whether the director had left its pool, or the API server shows that the node should no longer
+// run one. Without a response, it returns false.
+func isRemoved(
+	ctx context.Context, d stoppedDirector, live client.Client, node string, installation directorcontroller.Installation, log *slog.Logger,
+) bool {
+	if d.MembershipKnown() && d.PoolName() == "" {
+		return true
+	}
+	belongs, err := belongs(ctx, live, node, installation)
+	if err == nil && !belongs {
+		checking, cancel := context.WithTimeout(ctx, successorTimeout)
+		defer cancel()
+		belongs, err = installation.MustStay(checking, node, d.PoolName())
+	}
+	if err != nil {
+		log.Warn("Failed to check whether this node should still run a director; leaving the kernel unchanged", "error", err)
+	}
+	return err == nil && !belongs
+}
+
+// cleanupIfRemoved cleans up the node at exit if isRemoved is true.
 func cleanupIfRemoved(ctx context.Context, d stoppedDirector, live client.Client, node string, installation directorcontroller.Installation, log *slog.Logger) error {
-	if left := d.MembershipKnown() && d.PoolName() == ""; !left {
-		belongs, err := belongs(ctx, live, node, installation)
-		if err == nil && !belongs {
-			checking, cancel := context.WithTimeout(ctx, successorTimeout)
-			defer cancel()
-			belongs, err = installation.MustStay(checking, node, d.PoolName())
-		}
-		if err != nil {
-			log.Warn("Failed to check whether this node should still run a director; leaving the kernel unchanged", "error", err)
-			return nil
-		}
-		if belongs {
-			return nil
-		}
+	if !isRemoved(ctx, d, live, node, installation, log) {
+		return nil
 	}
 	log.Info("This node no longer runs a director; cleaning up")
 	cleaning, done := context.WithTimeout(ctx, cleanupTimeout)

@@ -437,8 +437,8 @@ spec:
                       and accept neither connections nor routes.
                     items:
                       description: |-
-                        BGPPeer is a router. Changing its address, AS numbers, port, families, sourceNetwork, hops or password
-                        restarts its sessions.
+                        BGPPeer is a router. Changing its address, AS numbers, port, families, sourceNetwork, hops, password or
+                        gracefulRestart restarts its sessions.
                       properties:
                         address:
                           description: |-
@@ -505,6 +505,26 @@ spec:
                           maxItems: 2
                           type: array
                           x-kubernetes-list-type: set
+                        gracefulRestart:
+                          description: |-
+                            gracefulRestart makes the router keep a director's routes while its process restarts. It is off by
+                            default, and meant for a pool with one director, because it slows the takeover after a crash. It
+                            cannot be combined with bfd, with which routers differ in whether they keep the routes.
+                          properties:
+                            restartTime:
+                              default: 120s
+                              description: |-
+                                restartTime is how long the router keeps the routes of a stopped or killed director, in whole seconds.
+                                It must cover the start of the next pod, including the image pull. Defaults to 120s. The valid range
+                                is 10s to 1h.
+                              maxLength: 32
+                              pattern: ^([0-9]{1,9}(s|m|h))+$
+                              type: string
+                              x-kubernetes-validations:
+                              - message: must be from 10s to 1h
+                                rule: duration(self) >= duration('10s') && duration(self)
+                                  <= duration('1h')
+                          type: object
                         holdTime:
                           default: 9s
                           description: |-
@@ -624,6 +644,9 @@ spec:
                       - asn
                       - name
                       type: object
+                      x-kubernetes-validations:
+                      - message: gracefulRestart cannot be combined with bfd
+                        rule: '!has(self.bfd) || !has(self.gracefulRestart)'
                     maxItems: 32
                     minItems: 1
                     type: array

@@ -43,7 +43,12 @@ type Peer struct {
 	// BFDInterval is 0 without BFD.
 	BFDInterval   time.Duration `json:"bfdInterval,omitempty"`
 	BFDMultiplier uint8         `json:"bfdMultiplier,omitempty"`
+	// RestartTime is 0 without graceful restart. It is then omitted, because older versions reject unknown fields.
+	RestartTime time.Duration `json:"restartTime,omitempty"`
 }
+
+// RestartsGracefully reports whether the router is asked to keep the routes while the director restarts.
+func (p Peer) RestartsGracefully() bool { return p.RestartTime > 0 }
 
 // Neighbor is a Peer with its defaults and references resolved on one node.
 type Neighbor struct {
@@ -80,6 +85,8 @@ func (f Families) Has(family Families) bool { return f&family != 0 }
 type Identity struct {
 	ASN      uint32
 	RouterID netip.Addr
+	// Restarted means that the kernel still forwards the VIPs of the previous process.
+	Restarted bool
 }
 
 // Attributes are the path attributes of a route.

@@ -21,25 +21,33 @@ type fakeSpeaker struct {
 	metric uint32
 	sentAt time.Time
 	idle   time.Duration
+	// identity is that of the last start. keptRoutes means that it ended with CloseForRestart.
+	identity   bgp.Identity
+	keptRoutes bool
+	// routes counts the advertised routes, and firstRoutes those that preceded the first neighbor.
+	routes, firstRoutes int
 }
 
 func (s *fakeSpeaker) locked(do func()) { s.mu.Lock(); defer s.mu.Unlock(); do() }
 
 func (s *fakeSpeaker) install(c *Config) {
-	c.BGP = func(context.Context, bgp.Identity, func()) (bgproutes.Speaker, error) {
-		s.locked(func() { s.running = true })
+	c.BGP = func(_ context.Context, id bgp.Identity, _ func()) (bgproutes.Speaker, error) {
+		s.locked(func() { s.running, s.identity, s.keptRoutes = true, id, false })
 		return s, nil
 	}
 }
 
 func (s *fakeSpeaker) SetNeighbors(_ context.Context, all []bgp.Neighbor) error {
+	if s.neighbors == nil {
+		s.locked(func() { s.firstRoutes = s.routes })
+	}
 	s.neighbors = all
 	return nil
 }
 
 func (s *fakeSpeaker) Advertise(a bgp.Attributes, vips []netip.Prefix) error {
 	if len(vips) > 0 {
-		s.locked(func() { s.metric, s.sentAt = a.Metric, time.Now() })
+		s.locked(func() { s.metric, s.sentAt, s.routes = a.Metric, time.Now(), s.routes+len(vips) })
 	}
 	return nil
 }
@@ -47,6 +55,8 @@ func (s *fakeSpeaker) Advertise(a bgp.Attributes, vips []netip.Prefix) error {
 func (s *fakeSpeaker) Withdraw([]netip.Prefix) error { return nil }
 
 func (s *fakeSpeaker) Close() { s.locked(func() { s.running, s.idle = false, time.Since(s.sentAt) }) }
+
+func (s *fakeSpeaker) CloseForRestart() { s.locked(func() { s.running, s.keptRoutes = false, true }) }
 
 func (s *fakeSpeaker) Sessions(context.Context) (map[netip.Addr]bgp.Session, error) {
 	sessions := map[netip.Addr]bgp.Session{}

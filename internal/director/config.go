@@ -127,6 +127,9 @@ type Config struct {
 	Network Network
 	// BGP is called only for a pool that uses BGP.
 	BGP bgproutes.StartSpeaker
+	// Removed reports whether the node will be cleaned up when Run has returned. It is called only at exit, and
+	// only if a BGP peer has graceful restart.
+	Removed func(context.Context) bool
 	// Leases is a dedicated client for the Leases in the operator's Namespace.
 	Leases   election.Leases
 	Cluster  Cluster

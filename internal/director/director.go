@@ -57,6 +57,10 @@ type shared struct {
 	passwords atomic.Pointer[map[string][]byte]
 	// Urgent is held during first announcements. Bulk work waits for it.
 	Urgent wakeup.Gate
+	// restarted means that the kernel had VIPs when the process started. It applies only to the first session.
+	restarted bool
+	// restarting reports whether the process is exiting while its node stays in a pool.
+	restarting func(pool string) bool
 }
 
 // needsMarks reports whether IPVS services need firewall marks, so that kube-proxy does not delete them.
@@ -125,6 +129,9 @@ func New(cfg Config) *Director {
 // adopt. It never returns early: failures are retried and reported in the status.
 func (d *Director) Run(ctx context.Context) {
 	defer d.Plans.Health.Close()
+	d.restarting = func(pool string) bool {
+		return ctx.Err() != nil && d.PoolName() == pool && !d.cfg.Removed(context.WithoutCancel(ctx))
+	}
 	d.load(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { d.Plans.Run(ctx) })
@@ -150,6 +157,7 @@ func (d *Director) load(ctx context.Context) {
 		d.cfg.Log.Error("Failed to list the VIPs that the previous process left", "error", err)
 	}
 	d.Plans.Worker.Adopt(keys)
+	d.restarted = len(keys) > 0
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	c := d.checkpoints.Load()
@@ -252,6 +260,8 @@ func (d *Director) nextSession() *session {
 	} else {
 		d.session = newSession(&d.shared, *d.pool, d.restored)
 	}
+	// A director that has joined or left a pool no longer has the previous process's state.
+	d.restarted = d.restarted && d.pool == nil && !d.decided
 	return d.session
 }
 

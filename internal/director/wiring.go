@@ -63,11 +63,14 @@ func (s *session) wireForwarding(restored *checkpoint.Checkpoint) {
 		s.relay.UpdateVIP(key.Addr)
 	}
 	s.bgpRoutes = bgproutes.New(s.env, bgproutes.Config{
-		Start:     s.cfg.BGP,
-		Store:     worker.Store,
-		SourceTo:  s.cfg.Kernel.SourceTo,
-		Passwords: s.bgpPasswords,
-		Sloppy:    s.relay.Sloppy,
+		Start:      s.cfg.BGP,
+		Store:      worker.Store,
+		SourceTo:   s.cfg.Kernel.SourceTo,
+		Passwords:  s.bgpPasswords,
+		Sloppy:     s.relay.Sloppy,
+		Restarted:  s.restarted,
+		Planned:    planned,
+		Restarting: func() bool { return s.restarting(s.name) },
 	})
 	s.preparer = uplink.NewPreparer(s.env, uplink.PreparerConfig{
 		Kernel:       s.cfg.Kernel,

@@ -131,6 +131,17 @@ func TestDefaultsOfDirectorPool(t *testing.T) {
 	}
 }
 
+func TestGracefulRestartIsOffByDefault(t *testing.T) {
+	var got v1alpha1.DirectorPool
+	admit(t, object(t, "DirectorPool", `{spec: {bgp: {localASN: 1, peers: [{name: a, asn: 1}, {name: b, asn: 1, gracefulRestart: {}}]}}}`), &got)
+	want := []*v1alpha1.BGPGracefulRestart{nil, {RestartTime: metav1.Duration{Duration: 2 * time.Minute}}}
+	for i, peer := range got.Spec.BGP.Peers {
+		if diff := cmp.Diff(want[i], peer.GracefulRestart); diff != "" {
+			t.Errorf("peer %s differs (-want +got):\n%s", peer.Name, diff)
+		}
+	}
+}
+
 // TestZeroValuesAreDefaulted checks that fields left unset by a Go client get their defaults.
 func TestZeroValuesAreDefaulted(t *testing.T) {
 	obj := &v1alpha1.VirtualServer{

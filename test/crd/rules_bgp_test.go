@@ -17,6 +17,12 @@ func bgpRules() []rule {
 		peerRule("sourceNetwork", "must be a network in CIDR notation", "sourceNetwork: 10.0.0.0/8", "sourceNetwork: 10.0.0.1"),
 		peerRule("holdTime", "must be from 3s to 240s", "holdTime: 4m0s", "holdTime: 2s", "holdTime: 241s"),
 		peerRule("bfd.interval", "must be from 50ms to 10s", "bfd: {}", "bfd: {interval: 49ms}", "bfd: {interval: 11s}"),
+		peerRule("gracefulRestart.restartTime", "must be from 10s to 1h", "gracefulRestart: {restartTime: 1h0m0s}",
+			"gracefulRestart: {restartTime: 9s}", "gracefulRestart: {restartTime: 3601s}"),
+		{
+			"DirectorPool.spec.bgp.peers[]", "gracefulRestart cannot be combined with bfd",
+			patches(peer, "gracefulRestart: {}", "bfd: {}"), patches(peer, "gracefulRestart: {}, bfd: {}"),
+		},
 		communityRule("", community),
 	}
 }

@@ -43,3 +43,17 @@ func TestBrokenValuesAreRefusedWithoutACluster(t *testing.T) {
 		}
 	}
 }
+
+func TestGracefulRestartValues(t *testing.T) {
+	for fields, want := range map[string]string{
+		"gracefulRestart: {}":                "gracefulRestart: {}",
+		"gracefulRestart: {restartTime: 1h}": "restartTime: 1h",
+		"gracefulRestart: {restartTime: 9s}": "restartTime must be from 10s to 1h",
+		"gracefulRestart: {}, bfd: {}":       "a cannot combine gracefulRestart with bfd",
+	} {
+		values := "---\n{range: 10.0.0.1, pool: {bgp: {localASN: 1, peers: [{name: a, asn: 2, " + fields + "}]}}}"
+		if text, err := template(t, "--values", saved(t, values)); !strings.Contains(fmt.Sprint(string(text), err), want) {
+			t.Errorf("%s: got the error %v, want %q", fields, err, want)
+		}
+	}
+}

@@ -74,6 +74,9 @@ pool.gateways requires a pool with one election group.
 {{- if and $spec.gateways (eq (toString $spec.guard) "Disabled") }}
 pool.gateways requires pool.guard.
 {{- end -}}
+{{- range ($spec.bgp).peers }}{{ if and (kindIs "map" .bfd) (kindIs "map" .gracefulRestart) }}
+pool.bgp.peers: {{ .name }} cannot combine gracefulRestart with bfd.
+{{- end }}{{ end -}}
 {{- $version := first (.Files.Get "crds/lvs-operator.io_directorpools.yaml" | fromYaml).spec.versions -}}
 {{- $schema := $version.schema.openAPIV3Schema.properties.spec -}}
 {{- range include "lvs-operator.violations" (dict "schema" $schema "value" $spec "path" "pool") | splitList "\n" -}}

@@ -53,6 +53,7 @@ func answerBFD(t *testing.T, addr netip.Addr) <-chan time.Time {
 func TestCeasePrecedesTheEndOfBFD(t *testing.T) {
 	for name, end := range map[string]func(*Speaker, bgp.Neighbor){
 		"closed":  func(s *Speaker, _ bgp.Neighbor) { s.Close() },
+		"restart": func(s *Speaker, _ bgp.Neighbor) { s.CloseForRestart() },
 		"removed": func(s *Speaker, _ bgp.Neighbor) { must(0, s.SetNeighbors(t.Context(), nil)) },
 		"changed": func(s *Speaker, n bgp.Neighbor) {
 			n.Families |= bgp.IPv6
@@ -66,7 +67,7 @@ func TestCeasePrecedesTheEndOfBFD(t *testing.T) {
 			must(0, router.SetDeadline(deadline))
 			bfdEnded := answerBFD(t, addr)
 			s := must(Start(t.Context(), bgp.Identity{ASN: 64513, RouterID: own}, slog.New(slog.DiscardHandler), func() {}))
-			if name != "closed" {
+			if name != "closed" && name != "restart" {
 				defer s.Close()
 			}
 			s.ownsBFD = true // The router has the port on its own address.
@@ -117,6 +118,7 @@ func TestChangesThatNeedANewSession(t *testing.T) {
 		"source":       {func(n *bgp.Neighbor) { n.Source = own }, true},
 		"local AS":     {func(n *bgp.Neighbor) { n.LocalASN = 65001 }, true},
 		"hops":         {func(n *bgp.Neighbor) { n.Hops = 2 }, true},
+		"restart time": {func(n *bgp.Neighbor) { n.RestartTime = time.Minute }, true},
 		"name":         {func(n *bgp.Neighbor) { n.Name = "new" }, false},
 		"next hop":     {func(n *bgp.Neighbor) { n.NextHop4 = own }, false},
 		"hold time":    {func(n *bgp.Neighbor) { n.HoldTime = time.Minute }, false},

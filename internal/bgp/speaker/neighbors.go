@@ -25,6 +25,9 @@ const (
 	maxIdle = 5 * time.Second
 	// overLimitPause is the time until a neighbor that exceeded maxReceived is tried again.
 	overLimitPause = 30 * time.Second
+	// deferralSeconds is how long a restarted speaker sets the Restart State and Forwarding State bits. For that
+	// long, one unreachable router delays the routes to all others. GoBGP's default is 360.
+	deferralSeconds = 5
 )
 
 var afis = map[bgp.Families]api.Family_Afi{bgp.IPv4: api.Family_AFI_IP, bgp.IPv6: api.Family_AFI_IP6}
@@ -50,6 +53,7 @@ func (s *Speaker) SetNeighbors(ctx context.Context, desired []bgp.Neighbor) erro
 			errs = append(errs, fmt.Errorf("configuring BGP peer %s: %w", n.Name, err))
 		}
 	}
+	s.restarted = s.restarted && len(s.neighbors) == 0
 	return errors.Join(errs...)
 }
 
@@ -73,7 +77,11 @@ func (s *Speaker) setNeighbor(ctx context.Context, n bgp.Neighbor) (err error) {
 	switch current, exists := s.neighbors[n.Address]; {
 	case !exists:
 		s.history.add(n.Address)
-		err = s.server.AddPeer(ctx, &api.AddPeerRequest{Peer: peerOf(n)})
+		peer := peerOf(n)
+		if n.RestartsGracefully() {
+			peer.GracefulRestart.LocalRestarting = s.restarted
+		}
+		err = s.server.AddPeer(ctx, &api.AddPeerRequest{Peer: peer})
 	case current != n:
 		_, err = s.server.UpdatePeer(ctx, &api.UpdatePeerRequest{Peer: peerOf(n)})
 	}
@@ -122,10 +130,15 @@ func peerOf(n bgp.Neighbor) *api.Peer {
 			DesiredMinimumTxInterval: interval, RequiredMinimumReceive: interval, DetectionMultiplier: uint32(n.BFDMultiplier),
 		}
 	}
+	if n.RestartsGracefully() {
+		// The N bit (RFC 8538) stays clear, because a router would then keep a dead node's routes beyond the hold time.
+		peer.GracefulRestart = &api.GracefulRestart{Enabled: true, RestartTime: uint32(n.RestartTime.Seconds()), DeferralTime: deferralSeconds}
+	}
 	for _, f := range []bgp.Families{bgp.IPv4, bgp.IPv6} {
 		if family := (&api.Family{Afi: afis[f], Safi: api.Family_SAFI_UNICAST}); n.Families.Has(f) {
 			peer.AfiSafis = append(peer.AfiSafis, &api.AfiSafi{
 				Config: &api.AfiSafiConfig{Family: family, Enabled: true}, PrefixLimits: &api.PrefixLimit{Family: family, MaxPrefixes: maxReceived},
+				MpGracefulRestart: &api.MpGracefulRestart{Config: &api.MpGracefulRestartConfig{Enabled: n.RestartsGracefully()}},
 			})
 		}
 	}

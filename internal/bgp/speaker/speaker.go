@@ -38,12 +38,14 @@ type Speaker struct {
 	export     export
 	// idleSince holds the neighbors that wait before their next attempt.
 	idleSince map[netip.Addr]time.Time
+	// restarted is Identity.Restarted until the first neighbors have been added.
+	restarted bool
 }
 
 // Start returns a Speaker without neighbors. It calls changed, which must not block, when a session
 // is established or fails.
 func Start(ctx context.Context, id bgp.Identity, log *slog.Logger, changed func()) (*Speaker, error) {
-	s := &Speaker{history: newHistory(log, changed), neighbors: map[netip.Addr]bgp.Neighbor{}}
+	s := &Speaker{history: newHistory(log, changed), neighbors: map[netip.Addr]bgp.Neighbor{}, restarted: id.Restarted}
 	s.export.asn = id.ASN
 	s.server = server.NewBgpServer(server.LoggerOption(slog.New(handler{history: s.history}), nil))
 	go s.server.Serve()
@@ -68,6 +70,17 @@ func (s *Speaker) Close() {
 		s.history.log.Warn("Failed to end the BGP sessions in order", "error", err)
 	}
 	s.server.Stop()
+}
+
+// CloseForRestart is Close, except that routers with graceful restart get no notification and so keep the routes.
+func (s *Speaker) CloseForRestart() {
+	s.stopWatch()
+	ctx := context.Background()
+	keepsRoutes := func(addr netip.Addr) bool { return s.neighbors[addr].RestartsGracefully() }
+	others := slices.DeleteFunc(slices.Collect(maps.Keys(s.neighbors)), keepsRoutes)
+	if err := errors.Join(s.remove(ctx, others), s.server.StopBgp(ctx, &api.StopBgpRequest{AllowGracefulRestart: true})); err != nil {
+		s.history.log.Warn("Failed to end the BGP sessions in order", "error", err)
+	}
 }
 
 // Advertise adds or replaces routes of the next hop's family.

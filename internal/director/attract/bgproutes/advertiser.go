@@ -29,6 +29,7 @@ type Speaker interface {
 	Withdraw([]netip.Prefix) error
 	Sessions(context.Context) (map[netip.Addr]bgp.Session, error)
 	Close()
+	CloseForRestart()
 }
 
 // StartSpeaker starts a Speaker that calls changed when the state of a session changes.
@@ -36,6 +37,7 @@ type StartSpeaker func(ctx context.Context, id bgp.Identity, changed func()) (Sp
 
 // Store is the part of programmer.Store that an Advertiser uses.
 type Store interface {
+	Managed() []netstate.Key
 	Announceable() []netstate.Key
 	MayAnnounce(netstate.Key) bool
 	Plan(netstate.Key) (plan.Desired, bool)
@@ -52,6 +54,12 @@ type Config struct {
 	Passwords func() map[string][]byte
 	// Sloppy returns the desired sloppy mode, and whether it has been applied.
 	Sloppy func() (mode *netstate.Sloppy, applied bool)
+	// Restarted means that the kernel had VIPs when the process started.
+	Restarted bool
+	// Planned reports whether all plans are known, from the API server or from the checkpoint.
+	Planned func() bool
+	// Restarting reports whether the process is exiting, and leaves the kernel to a successor. It may block for seconds.
+	Restarting func() bool
 }
 
 // Advertiser keeps the routes in line with the View. It is idle while the pool does not use BGP. Its
@@ -71,11 +79,16 @@ type Advertiser struct {
 	remoteLeader string
 	// sloppyApplied is true once the kernel has had the sloppy mode that all plans need.
 	sloppyApplied bool
+	// restartedAt is zero unless routers may still have the routes of the previous process.
+	restartedAt time.Time
 }
 
 // New returns an Advertiser.
 func New(env *state.Env, cfg Config) *Advertiser {
 	a := &Advertiser{env: env, cfg: cfg, changed: wakeup.NewSet[netstate.Key]()}
+	if cfg.Restarted {
+		a.restartedAt = time.Now()
+	}
 	a.status.Store(&Status{Enabled: env.View().Pool.BGP != nil})
 	return a
 }
@@ -101,7 +114,7 @@ func (a *Advertiser) Drain(ctx context.Context) bool {
 
 // Run advertises until ctx ends, and then closes all sessions.
 func (a *Advertiser) Run(ctx context.Context) {
-	defer a.stopSpeaker()
+	defer a.closeSessions()
 	for a.changed.Signal.Await(ctx) {
 		status, err := a.sync(ctx, a.changed.Take())
 		if err != nil && ctx.Err() == nil {
@@ -116,6 +129,7 @@ func (a *Advertiser) sync(ctx context.Context, changed map[netstate.Key]struct{}
 	view := a.env.View()
 	if view.Pool.BGP == nil {
 		a.stopSpeaker()
+		a.restartedAt = time.Time{}
 		return Status{}, nil
 	}
 	here, reason := a.site(view), a.penalty(view)
@@ -126,12 +140,17 @@ func (a *Advertiser) sync(ctx context.Context, changed map[netstate.Key]struct{}
 		a.stopSpeaker()
 		return status, nil
 	}
-	if err := a.ensureSpeaker(ctx, bgp.Identity{ASN: view.Pool.BGP.ASN, RouterID: here.routerID()}); err != nil {
+	neighbors, configured := here.resolve(view.Pool.BGP.Peers)
+	if a.awaitsVIPs(view.Pool.BGP) {
+		status.Started, status.Peers = true, configured
+		return status, nil
+	}
+	id := bgp.Identity{ASN: view.Pool.BGP.ASN, RouterID: here.routerID(), Restarted: !a.restartedAt.IsZero()}
+	if err := a.ensureSpeaker(ctx, id); err != nil {
 		return status, err
 	}
 	a.selection.unrouted = a.Status().Unrouted()
 	a.selection.update(view, changed)
-	neighbors, configured := here.resolve(view.Pool.BGP.Peers)
 	err := errors.Join(
 		a.selection.table.flush(a.speaker, func(c class) bgp.Attributes { return attributesOf(c, view, here, reason) }),
 		a.speaker.SetNeighbors(ctx, neighbors))
@@ -212,6 +231,7 @@ func (a *Advertiser) ensureSpeaker(ctx context.Context, id bgp.Identity) error {
 	}
 	a.speaker = speaker
 	a.identity = id
+	a.restartedAt = time.Time{}
 	a.selection = newSelection(a.cfg.Store)
 	return nil
 }

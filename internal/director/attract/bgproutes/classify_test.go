@@ -22,6 +22,8 @@ type fakeStore map[netstate.Key]plan.Desired
 
 func (s fakeStore) Announceable() []netstate.Key { return slices.Collect(maps.Keys(s)) }
 
+func (s fakeStore) Managed() []netstate.Key { return s.Announceable() }
+
 func (s fakeStore) MayAnnounce(key netstate.Key) bool { return slices.Contains(s.Announceable(), key) }
 
 func (s fakeStore) Plan(key netstate.Key) (plan.Desired, bool) { return s[key], s[key].Key == key }
