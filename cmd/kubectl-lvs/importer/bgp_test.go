@@ -45,7 +45,11 @@ func TestBGPPolicy(t *testing.T) {
 		},
 		"dual-stack peer": {base + second + dualStack + routes(""), 0, `^([^\n]*(hold time|chart values|Deployment|can gain)[^\n]*\n)*apiVersion`},
 		"racks":           {racks("rack"), 0, `warning: bgp.rackLabel.*rackLabel: rack`},
-		"peers by node":   {racks("kubernetes.io/hostname"), 0, `warning: [^\n]*set bgp.rackLabel`},
+		"graceful restart": {
+			addressPool + routes("") + object("BGPPeer", "myASN: 1, peerASN: 2, peerAddress: 10.0.9.1, enableGracefulRestart: true"),
+			0, `warning: graceful restart is not imported[^\n]*bgp.peers\[\].gracefulRestart.*peers:\s+- address: 10.0.9.1\s+asn: 2\s+name: b\s+ranges`,
+		},
+		"peers by node": {racks("kubernetes.io/hostname"), 0, `warning: [^\n]*set bgp.rackLabel`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			expect(t, must(importertest.Import(tc.input)), tc.errors, tc.want)

@@ -189,7 +189,8 @@ func poolItems(f *Facts, in *Installation) []checklistItem {
 		{
 			"pool.bgp.peers[].bfd", "set it to {} and enable BFD on the router, or a dead director attracts traffic for the hold time",
 			pools(func(p *v1alpha1.DirectorPool) bool {
-				return p.Spec.BGP != nil && slices.ContainsFunc(p.Spec.BGP.Peers, func(peer v1alpha1.BGPPeer) bool { return peer.BFD == nil })
+				couldUseBFD := func(peer v1alpha1.BGPPeer) bool { return peer.BFD == nil && peer.GracefulRestart == nil }
+				return p.Spec.BGP != nil && slices.ContainsFunc(p.Spec.BGP.Peers, couldUseBFD)
 			}),
 		},
 		{

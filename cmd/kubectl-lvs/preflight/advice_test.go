@@ -120,6 +120,7 @@ func TestAdvise(t *testing.T) {
 		{changes{virtualNodes, func(s site) { s.pool.Gossip.ProbeInterval.Duration = time.Second }}, ""},
 		{changes{oneGroup, withBGP}, "pool.bgp.peers[].bfd pool.bgp.withdraw"},
 		{changes{withBGP, func(s site) { s.pool.BGP.Withdraw = v1alpha1.WithdrawNever }}, "pool.bgp.peers[].bfd"},
+		{changes{withBGP, func(s site) { s.pool.BGP.Peers[0].GracefulRestart = &v1alpha1.BGPGracefulRestart{} }}, "pool.bgp.withdraw"},
 		{changes{roundRobin}, "scheduler"},
 		{changes{roundRobin, func(s site) { s.vs.Floating = &v1alpha1.Floating{} }}, ""},
 		{changes{roundRobin, func(s site) { s.vs.ForwardingMethod = v1alpha1.ForwardingMethodClusterProxy }}, ""},

@@ -43,7 +43,7 @@ func (f *Facts) standbys() (warnings []Result) {
 	}
 	for i := range f.Pools.Items {
 		pool := f.Pools.Items[i].Name
-		directors := slices.DeleteFunc(slices.Clone(f.Directors), func(d v1alpha1.Director) bool { return d.Spec.DirectorPoolName != pool })
+		directors := f.directorsOf(pool)
 		if len(directors) != 1 {
 			continue
 		}
@@ -54,6 +54,30 @@ func (f *Facts) standbys() (warnings []Result) {
 		}
 		message := fmt.Sprintf("%s is the only director of DirectorPool %s, so there is no failover; ", directors[0].Name, pool)
 		warnings = append(warnings, Result{standbyCheck, Warning, message + remedy + labelStandby})
+	}
+	return warnings
+}
+
+func (f *Facts) directorsOf(pool string) []v1alpha1.Director {
+	return slices.DeleteFunc(slices.Clone(f.Directors), func(d v1alpha1.Director) bool { return d.Spec.DirectorPoolName != pool })
+}
+
+// gracefulRestarts warns of each pool that uses graceful restart although it has a standby.
+func (f *Facts) gracefulRestarts() (warnings []Result) {
+	for _, pool := range f.Pools.Items {
+		directors := len(f.directorsOf(pool.Name))
+		if pool.Spec.BGP == nil || directors < 2 {
+			continue
+		}
+		var peers []string
+		for _, peer := range pool.Spec.BGP.Peers {
+			peers = append(peers, when(peer.GracefulRestart != nil, peer.Name)...)
+		}
+		if len(peers) > 0 {
+			warnings = append(warnings, Result{"BGP restart", Warning, fmt.Sprintf(
+				"DirectorPool %s has %d directors, so remove gracefulRestart from its peers (%s): it slows the takeover "+
+					"after a crash, and routers keep sending to the crashed director", pool.Name, directors, summarize(peers))})
+		}
 	}
 	return warnings
 }

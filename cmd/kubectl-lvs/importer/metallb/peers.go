@@ -53,7 +53,8 @@ func (r *reader) addPeer(o manifest.Object) {
 		}
 	}
 	if gracefulRestart {
-		r.Warnf(o.At("enableGracefulRestart"), "graceful restart is not imported: the other directors' routes cover a restart")
+		r.Warnf(o.At("enableGracefulRestart"), "graceful restart is not imported: the other directors' routes cover a restart; "+
+			"with only one director, set bgp.peers[].gracefulRestart instead of bfd")
 	}
 	p.localASN = cmp.Or(p.localASN, p.myASN)
 	p.hasPassword = password != nil && password != "" || secret.Name != ""
