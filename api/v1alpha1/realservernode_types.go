@@ -61,7 +61,8 @@ type RealServerNodeStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 
 	// addresses are up to 64 addresses of the node's interfaces, with prefix lengths, such as
-	// 192.168.11.31/24. VIPs, loopback addresses and link-local addresses are omitted.
+	// 192.168.11.31/24. VIPs, loopback addresses and link-local addresses are omitted. Directors
+	// know the node by the first address on their network, so that one stays first while it exists.
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:items:MaxLength=49

@@ -9,6 +9,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"time"
 
@@ -17,8 +18,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/agent/podstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
+	"github.com/lvs-operator/lvs-operator/internal/plan/topology"
 )
 
 const (
@@ -57,7 +60,7 @@ type Controller struct {
 	// Reserved describes addresses that cannot be VIPs, besides those of nodes and directors.
 	Reserved     map[netip.Addr]string
 	ControlPlane admission.ControlPlane
-	// Addresses returns the node's own addresses, or none while they are unknown.
+	// Addresses returns the node's own addresses in order of preference, or none while they are unknown.
 	Addresses func() []netip.Prefix
 	// Changed triggers a reconcile. Signal it when a result of Agent, Addresses or Health changes.
 	Changed <-chan struct{}
@@ -119,8 +122,28 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 }
 
 func (c *Controller) read(ctx context.Context, reader client.Reader, cluster clusterInputs) (*inputs, error) {
-	in := &inputs{clusterInputs: cluster, node: c.Node, addresses: c.Addresses(), extraReserved: c.Reserved, controlPlane: c.ControlPlane}
+	addresses, err := c.orderedAddresses(ctx)
+	if err != nil {
+		return nil, err
+	}
+	in := &inputs{clusterInputs: cluster, node: c.Node, addresses: addresses, extraReserved: c.Reserved, controlPlane: c.ControlPlane}
 	return in, in.read(ctx, reader)
+}
+
+// orderedAddresses returns the node's addresses with those first that directors know it by. The status is the only
+// record of that choice, so it survives a restart, an upgrade, and an address that was missing during an outage.
+func (c *Controller) orderedAddresses(ctx context.Context) ([]netip.Prefix, error) {
+	var node v1alpha1.RealServerNode
+	if err := c.Client.Get(ctx, types.NamespacedName{Name: c.Node}, &node, client.UnsafeDisableDeepCopy); client.IgnoreNotFound(err) != nil {
+		return nil, fmt.Errorf("reading RealServerNode %s: %w", c.Node, err)
+	}
+	var reported []netip.Prefix
+	for _, text := range node.Status.Addresses {
+		if prefix, err := netip.ParsePrefix(text); err == nil {
+			reported = append(reported, prefix)
+		}
+	}
+	return topology.KeepChoices(c.Addresses(), reported), nil
 }
 
 // liveReader reads the inputs from the API server, bypassing the cache.

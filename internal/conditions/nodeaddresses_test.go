@@ -20,8 +20,8 @@ func prefixes(texts ...string) []netip.Prefix {
 }
 
 func TestNodeAddresses(t *testing.T) {
-	got := nodeAddresses(prefixes("fd00:11::31/64", "10.0.0.31/16", "192.168.11.31/24", "127.0.0.1/8", "::1/128", "fe80::1/64", "10.0.0.31/16", "192.168.11.99/32"))
-	want := []string{"10.0.0.31/16", "192.168.11.31/24", "192.168.11.99/32", "fd00:11::31/64"}
+	got := nodeAddresses(prefixes("fd00:11::31/64", "10.0.0.31/16", "10.0.0.31/16", "192.168.11.31/24", "127.0.0.1/8", "::1/128", "fe80::1/64", "192.168.11.5/24"))
+	want := []string{"fd00:11::31/64", "10.0.0.31/16", "192.168.11.31/24", "192.168.11.5/24"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("addresses (-want +got):\n%s", diff)
 	}

@@ -47,7 +47,7 @@ type NodeOutcome struct {
 	// CRI is the error message if the container runtime is unavailable. Pods then holds the last
 	// known state.
 	CRI string
-	// Addresses are the node's own. If it is empty, the status keeps its current addresses.
+	// Addresses are the node's own, in the order to report. If it is empty, the status keeps its current addresses.
 	Addresses []netip.Prefix
 	// Unnumbered are the networks to which the node has only a link route.
 	Unnumbered []netip.Prefix
@@ -121,7 +121,7 @@ func RealServerNode(in NodeOutcome) v1alpha1.RealServerNodeStatus {
 	if len(in.Addresses) > 0 {
 		status.Addresses = nodeAddresses(in.Addresses)
 	}
-	status.UnnumberedNetworks = nodeAddresses(in.Unnumbered)
+	status.UnnumberedNetworks = nodeAddresses(slices.SortedFunc(slices.Values(in.Unnumbered), netip.Prefix.Compare))
 	var lacking []string
 	reason := v1alpha1.ReasonOwnNetworkStack
 	for _, report := range shown {
@@ -365,12 +365,11 @@ func truncateFairly(names []string, limit int) []string {
 	return kept
 }
 
-// nodeAddresses returns the global unicast addresses, sorted and without duplicates. If there are
-// too many, it drops host routes (/32 and /128) first, since other nodes are least likely to use
-// them.
+// nodeAddresses returns the global unicast addresses without repetitions. It keeps their order, because
+// directors use the first on their networks. If there are too many, it drops host routes (/32 and
+// /128) first, since other nodes are least likely to use them.
 func nodeAddresses(own []netip.Prefix) []string {
 	kept := slices.DeleteFunc(slices.Clone(own), func(p netip.Prefix) bool { return !p.Addr().IsGlobalUnicast() })
-	slices.SortFunc(kept, netip.Prefix.Compare)
 	kept = slices.Compact(kept)
 	for i := len(kept) - 1; i >= 0 && len(kept) > maxAddresses; i-- {
 		if kept[i].IsSingleIP() {

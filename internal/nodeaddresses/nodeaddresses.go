@@ -3,7 +3,7 @@
 package nodeaddresses
 
 import (
-	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -16,14 +16,15 @@ type Address struct {
 	Interface string
 	// Prefix is the address with its prefix length.
 	Prefix netip.Prefix
+	Rank   netstate.AddressRank
 }
 
 // vipInterfaces hold the VIPs of a real server, of a director, and of kube-proxy in ipvs mode.
 var vipInterfaces = []string{"lo", netstate.DummyLink, "kube-ipvs0"}
 
-// Own returns the node's own addresses, sorted. A lone director also has its VIPs on the
-// announcement interface; they are recognized by being on its dummy interface too. Link-local
-// addresses are omitted, because they are not unique across links.
+// Own returns the node's own addresses, sorted by network and then by rank. A lone director also has
+// its VIPs on the announcement interface; they are recognized by being on its dummy interface too.
+// Link-local addresses are omitted, because they are not unique across links.
 func Own(all []Address) []netip.Prefix {
 	vips := map[netip.Addr]bool{}
 	for _, a := range all {
@@ -31,15 +32,12 @@ func Own(all []Address) []netip.Prefix {
 			vips[a.Prefix.Addr()] = true
 		}
 	}
-	var own []netip.Prefix
+	ranks := netstate.AddressRanks{}
 	for _, a := range all {
 		addr := a.Prefix.Addr()
 		if !slices.Contains(vipInterfaces, a.Interface) && !vips[addr] && addr.IsGlobalUnicast() {
-			own = append(own, a.Prefix)
+			ranks[a.Prefix] = a.Rank
 		}
 	}
-	slices.SortFunc(own, func(a, b netip.Prefix) int {
-		return cmp.Or(a.Addr().Compare(b.Addr()), cmp.Compare(a.Bits(), b.Bits()))
-	})
-	return slices.Compact(own)
+	return slices.SortedFunc(maps.Keys(ranks), ranks.Compare)
 }

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 func on(link string, prefixes ...string) []Address {
@@ -29,6 +31,30 @@ func TestOwn(t *testing.T) {
 		want = append(want, netip.MustParsePrefix(prefix))
 	}
 	if !slices.Equal(got, want) {
+		t.Errorf("Own() = %v, want %v", got, want)
+	}
+}
+
+func TestOwnPrefersLastingAddressesWithinANetwork(t *testing.T) {
+	var all []Address
+	var want []netip.Prefix
+	for _, a := range []struct {
+		prefix string
+		rank   netstate.AddressRank
+	}{
+		{"192.168.11.31/24", netstate.LeasedAddress},
+		{"192.168.11.5/24", netstate.TransientAddress},
+		{"192.168.11.4/32", netstate.PermanentAddress},
+		{"2001:db8::9/64", netstate.LeasedAddress},
+		{"2001:db8::1/64", netstate.TransientAddress},
+		{"fd00:11::31/64", netstate.PermanentAddress},
+		{"fd00:11::2/64", netstate.LeasedAddress},
+	} {
+		prefix := netip.MustParsePrefix(a.prefix)
+		all, want = append(all, Address{Interface: "eth0", Prefix: prefix, Rank: a.rank}), append(want, prefix)
+	}
+	slices.Reverse(all)
+	if got := Own(all); !slices.Equal(got, want) {
 		t.Errorf("Own() = %v, want %v", got, want)
 	}
 }

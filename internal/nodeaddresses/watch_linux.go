@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -48,7 +49,7 @@ type Kernel interface {
 	Watch(ctx context.Context) (<-chan struct{}, error)
 }
 
-// Addresses returns the node's own addresses, sorted. It is empty before the first list.
+// Addresses returns the node's own addresses, in the order of Own. It is empty before the first list.
 func (w *Watcher) Addresses() []netip.Prefix {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -128,7 +129,7 @@ func (rtnetlink) List() ([]Address, error) {
 			continue
 		}
 		ones, _ := a.Mask.Size()
-		all = append(all, Address{Interface: name, Prefix: netip.PrefixFrom(addr.Unmap(), ones)})
+		all = append(all, Address{Interface: name, Prefix: netip.PrefixFrom(addr.Unmap(), ones), Rank: netdev.RankOf(a.Flags)})
 	}
 	return all, nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 // ErrNoLink means that a network interface does not exist.
@@ -56,6 +57,8 @@ type Link struct {
 	MTU         int
 	// Addresses are sorted. They exclude VIPs, of which a lone director may have thousands here.
 	Addresses []netip.Prefix
+	// Ranks has the ranks of Addresses.
+	Ranks netstate.AddressRanks
 	// Foreign are the VIPs that another program has added to the link.
 	Foreign []netip.Prefix
 	// Master is the name of the bridge, bond or VRF that the link belongs to.
@@ -111,7 +114,7 @@ func (l *Links) Link(ctx context.Context, name string) (Link, error) {
 	if err != nil {
 		return Link{}, err
 	}
-	state.Addresses = addresses.Own[attrs.Index]
+	state.Addresses, state.Ranks = addresses.Own[attrs.Index], addresses.Ranks[attrs.Index]
 	state.Foreign = addresses.Foreign[attrs.Index]
 	slices.SortFunc(state.Addresses, ComparePrefixes)
 	return state, nil

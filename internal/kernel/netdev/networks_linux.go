@@ -16,7 +16,7 @@ import (
 )
 
 // Networks returns the networks on which the node can speak ARP or NDP, sorted by interface. Of
-// several addresses in one network it returns the lowest. It omits link-local networks.
+// several addresses in one network it returns the lowest of the best rank. It omits link-local networks.
 func (l *Links) Networks(ctx context.Context) (netstate.Networks, error) {
 	addresses, err := l.NodeAddresses(ctx)
 	if err != nil {
@@ -38,14 +38,15 @@ func (l *Links) Networks(ctx context.Context) (netstate.Networks, error) {
 		if name == "" {
 			continue
 		}
-		for _, prefix := range own {
+		slices.SortFunc(own, addresses.Ranks[index].Compare)
+		for _, prefix := range slices.CompactFunc(own, func(a, b netip.Prefix) bool { return a.Masked() == b.Masked() }) {
 			all = append(all, netstate.Network{Link: name, Address: prefix})
 		}
 	}
 	slices.SortFunc(all, func(a, b netstate.Network) int {
 		return cmp.Or(cmp.Compare(a.Link, b.Link), ComparePrefixes(a.Address, b.Address))
 	})
-	return slices.CompactFunc(all, func(a, b netstate.Network) bool { return a.Link == b.Link && a.Address.Masked() == b.Address.Masked() }), nil
+	return slices.Compact(all), nil
 }
 
 // UnnumberedNetworks returns the link routes of interfaces that have no address of the route's

@@ -21,6 +21,8 @@ type NodeAddresses struct {
 	Foreign map[int][]netip.Prefix
 	// Own are all addresses except the /32 and /128 of a VIP.
 	Own map[int][]netip.Prefix
+	// Ranks has the ranks of Own.
+	Ranks map[int]netstate.AddressRanks
 }
 
 // NodeAddresses lists all addresses and separates the VIPs from the node's own.
@@ -33,7 +35,10 @@ func (l *Links) NodeAddresses(ctx context.Context) (NodeAddresses, error) {
 	if err != nil {
 		return NodeAddresses{}, err
 	}
-	all := NodeAddresses{map[netip.Addr]struct{}{}, map[int][]netip.Addr{}, map[int][]netip.Prefix{}, map[int][]netip.Prefix{}}
+	all := NodeAddresses{
+		map[netip.Addr]struct{}{}, map[int][]netip.Addr{}, map[int][]netip.Prefix{}, map[int][]netip.Prefix{},
+		map[int]netstate.AddressRanks{},
+	}
 	for _, a := range list {
 		if prefix := prefixOf(a); a.LinkIndex == dummy.Index && prefix.IsSingleIP() {
 			all.VIPs[prefix.Addr()] = struct{}{}
@@ -52,11 +57,27 @@ func (n NodeAddresses) add(link int, prefix netip.Prefix, flags int) {
 	_, isVIP := n.VIPs[prefix.Addr()]
 	if !isVIP || !prefix.IsSingleIP() {
 		n.Own[link] = append(n.Own[link], prefix)
+		if n.Ranks[link] == nil {
+			n.Ranks[link] = netstate.AddressRanks{}
+		}
+		n.Ranks[link][prefix] = RankOf(flags)
 	}
 	if isVIP && isCopy(prefix, flags) {
 		n.Copies[link] = append(n.Copies[link], prefix.Addr())
 	} else if isVIP {
 		n.Foreign[link] = append(n.Foreign[link], prefix)
+	}
+}
+
+// RankOf returns the rank of an address with the given IFA_F_* flags. For IPv6, IFA_F_SECONDARY means temporary.
+func RankOf(flags int) netstate.AddressRank {
+	switch {
+	case flags&(unix.IFA_F_SECONDARY|unix.IFA_F_DEPRECATED|unix.IFA_F_DADFAILED) != 0:
+		return netstate.TransientAddress
+	case flags&unix.IFA_F_PERMANENT == 0:
+		return netstate.LeasedAddress
+	default:
+		return netstate.PermanentAddress
 	}
 }
 
