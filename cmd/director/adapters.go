@@ -256,6 +256,9 @@ func addLocation(address *conditions.Address, at director.Location, node string)
 	}
 }
 
+// KeepAddresses implements directorcontroller.StatusSource.
+func (m member) KeepAddresses(status *v1alpha1.DirectorStatus) { m.director.KeepAddresses(status) }
+
 // Outcome implements directorcontroller.StatusSource.
 func (m member) Outcome() conditions.DirectorOutcome {
 	outcome := m.director.Status()

@@ -1,6 +1,7 @@
 package director
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -38,6 +39,8 @@ type StatusSource interface {
 	PoolName() string
 	MembershipKnown() bool
 	NeedsCleanup() bool
+	// KeepAddresses receives the current status, whose addresses later outcomes keep if they can.
+	KeepAddresses(*v1alpha1.DirectorStatus)
 	// Outcome returns the director's state. The Reporter sets its Director and Now.
 	Outcome() conditions.DirectorOutcome
 }
@@ -130,6 +133,7 @@ func (r *Reporter) create(ctx context.Context, pool string, director *v1alpha1.D
 }
 
 func (r *Reporter) report(ctx context.Context, director *v1alpha1.Director) (reconcile.Result, error) {
+	r.Director.KeepAddresses(cmp.Or(r.lastStatus, &director.Status))
 	outcome := r.Director.Outcome()
 	if outcome.RolePending {
 		// The last status stays valid unless another director takes over.

@@ -23,12 +23,15 @@ type fakeStatus struct {
 	conditions.DirectorOutcome
 	pool   string
 	marked bool
+	// kept is the address in the last argument of KeepAddresses.
+	kept string
 }
 
-func (r *fakeStatus) PoolName() string                    { return r.pool }
-func (*fakeStatus) MembershipKnown() bool                 { return true }
-func (r *fakeStatus) NeedsCleanup() bool                  { return r.marked }
-func (r *fakeStatus) Outcome() conditions.DirectorOutcome { return r.DirectorOutcome }
+func (r *fakeStatus) PoolName() string                         { return r.pool }
+func (*fakeStatus) MembershipKnown() bool                      { return true }
+func (r *fakeStatus) NeedsCleanup() bool                       { return r.marked }
+func (r *fakeStatus) KeepAddresses(s *v1alpha1.DirectorStatus) { r.kept = s.Address }
+func (r *fakeStatus) Outcome() conditions.DirectorOutcome      { return r.DirectorOutcome }
 
 func TestStatusIsKeptWhileRoleIsPending(t *testing.T) {
 	c := newClient(t, makeNode("lb-1", nil))
@@ -161,5 +164,20 @@ func TestEventsOfOneReportAreMerged(t *testing.T) {
 	}
 	if reported["WarningAddressClaimed"]+reported["NormalRoleChanged"] != 2 {
 		t.Errorf("events: %v", reported)
+	}
+}
+
+func TestNewProcessReceivesTheReportedAddress(t *testing.T) {
+	c := newClient(t, makeNode("lb-1", nil))
+	var fake *fakeStatus
+	for _, outcome := range []conditions.DirectorOutcome{{Address: netip.MustParseAddr("192.168.11.21")}, {RolePending: true}} {
+		fake = &fakeStatus{DirectorOutcome: outcome, pool: "one"}
+		r := &Reporter{Client: c, Live: c, Node: "lb-1", Director: fake, Events: events.NewFakeRecorder(10), Now: time.Now}
+		if _, err := r.Reconcile(t.Context(), reconcile.Request{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if fake.kept != "192.168.11.21" {
+		t.Errorf("the second process received the address %q, want that of the first", fake.kept)
 	}
 }

@@ -474,7 +474,8 @@ type stubDirector struct {
 	outcome conditions.DirectorOutcome
 }
 
-func (r *stubDirector) PoolName() string                    { return r.pool }
-func (r *stubDirector) NeedsCleanup() bool                  { return false }
-func (r *stubDirector) MembershipKnown() bool               { return r.decided }
-func (r *stubDirector) Outcome() conditions.DirectorOutcome { return r.outcome }
+func (r *stubDirector) PoolName() string                     { return r.pool }
+func (r *stubDirector) NeedsCleanup() bool                   { return false }
+func (r *stubDirector) MembershipKnown() bool                { return r.decided }
+func (*stubDirector) KeepAddresses(*v1alpha1.DirectorStatus) {}
+func (r *stubDirector) Outcome() conditions.DirectorOutcome  { return r.outcome }

@@ -105,6 +105,7 @@ func (p *process) report(ctx context.Context) {
 		next = stored.DeepCopy()
 	}
 	next.Name = p.node.Name
+	p.director.KeepAddresses(&next.Status)
 	outcome, ready := p.director.Status(), p.director.Ready() == nil
 	if outcome.RolePending {
 		p.changed.Notify()

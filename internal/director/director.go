@@ -55,6 +55,8 @@ type shared struct {
 	metrics     *metrics
 	// passwords are those of BGP peers. They are nil until they are known.
 	passwords atomic.Pointer[map[string][]byte]
+	// reported holds the result of KeepAddresses.
+	reported atomic.Pointer[checkpoint.OwnAddresses]
 	// Urgent is held during first announcements. Bulk work waits for it.
 	Urgent wakeup.Gate
 	// restarted means that the kernel had VIPs when the process started. It applies only to the first session.
@@ -166,6 +168,7 @@ func (d *Director) load(ctx context.Context) {
 		return
 	}
 	d.Plans.Exempt(c.Keys)
+	d.reported.CompareAndSwap(nil, new(d.checkpoints.LoadAddresses()))
 	if d.peers.Snapshot().Keys == nil {
 		// Without the API server, only gossip shows who announces the VIPs.
 		d.peers.SetKeys(d.checkpoints.LoadKeys(c.Pool))

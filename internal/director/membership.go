@@ -91,6 +91,7 @@ func (d *Director) Cleanup(ctx context.Context) error {
 		return fmt.Errorf("cleaning up the node: %w", ctx.Err())
 	}
 	d.Plans.Reset()
+	d.reported.Store(nil)
 	if err := d.cfg.Kernel.Restore(ctx); err != nil {
 		return fmt.Errorf("cleaning up the node: %w", err)
 	}

@@ -140,7 +140,7 @@ func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 		s.bgpRoutes.Recheck()
 		s.forwardGossip()
 		view, set := s.env.View(), s.peerSet()
-		s.gossip.Configure(state.PreferredSource(s.env.WithoutVIPs(view.Primary().Addresses)), view.Pool.Gossip, set)
+		s.gossip.Configure(state.PreferredSource(s.primaryAddresses(view)), view.Pool.Gossip, set)
 		s.vips.Update(view)
 		if now := [2]int{set.Gossip.AliveCount(), len(set.Electorate())}; now != known {
 			known = now

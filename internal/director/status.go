@@ -74,7 +74,7 @@ func (s *session) describeNode(view *state.View, status *conditions.DirectorOutc
 	report.AddKernel(status, view.Host.Facts)
 
 	link := view.Primary().Link
-	own := s.env.WithoutVIPs(link.Addresses)
+	own := s.primaryAddresses(view)
 	status.Interface = link.Name
 	status.MAC = link.MAC.String()
 	status.Addresses = s.ownAddresses(view.Host.Facts)
@@ -273,7 +273,7 @@ func (d *Director) Local() Local {
 		return Local{}
 	}
 	local := Local{
-		Pool: s.name, Interface: link.Name, Source: state.Source(s.env.WithoutVIPs(link.Addresses), netip.Addr.Is4),
+		Pool: s.name, Interface: link.Name, Source: state.Source(s.primaryAddresses(view), netip.Addr.Is4),
 		Placement: view.Placement, NeedsMarks: d.needsMarks(facts),
 		Gateways: slices.DeleteFunc(slices.Clone(facts.Gateways), func(addr netip.Addr) bool { return slices.Contains(view.Pool.Gateways, addr) }),
 	}

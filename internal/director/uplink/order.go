@@ -1,35 +1,47 @@
 package uplink
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/topology"
 )
 
-// withStableOrder sorts the addresses of a director with BGP, whose first one identifies it: the source toward
-// the first peer leads, and new addresses come last.
+// withStableOrder sorts the addresses by preference: those in a network with one of the pool's ranges lead, because
+// the node needs that network for as long as the pool does, and the rank decides next. With BGP, the first addresses
+// are also next hops, so the source toward the first peer leads, and a new address does not displace the others.
 func (w Watcher) withStableOrder(ctx context.Context, link netdev.Link) netdev.Link {
 	view := w.Env.View()
+	byRank := func(a, b netip.Prefix) int { return cmp.Compare(link.Ranks[a], link.Ranks[b]) }
+	link.Addresses = slices.SortedStableFunc(slices.Values(link.Addresses), byRank)
+	link.Addresses = moveToFront(link.Addresses, func(p netip.Prefix) bool { return slices.ContainsFunc(view.Pool.Within, p.Contains) })
 	if view.Pool.BGP == nil {
 		return link
 	}
 	before := view.Link(w.Interface).Addresses
 	source := w.Kernel.SourceTo(w.firstRouter(ctx, view))
-	position := func(p netip.Prefix) int {
-		switch i := slices.Index(before, p); {
-		case p.Addr() == source && (source.Is4() || len(before) == 0): // IPv6 prefers new addresses.
-			return -1
-		case i < 0:
-			return len(before)
-		default:
-			return i
-		}
+	link.Addresses = topology.KeepChoices(link.Addresses, before)
+	// IPv6 prefers new and temporary addresses as sources. An IPv6 source therefore counts only at the start, and
+	// a temporary one only selects its network.
+	if source.Is4() || len(before) == 0 {
+		link.Addresses = moveToFront(link.Addresses, func(p netip.Prefix) bool {
+			if source.Is6() && link.Ranks[netip.PrefixFrom(source, p.Bits())] == netstate.TransientAddress {
+				return p.Contains(source)
+			}
+			return p.Addr() == source
+		})
 	}
-	link.Addresses = slices.SortedStableFunc(slices.Values(link.Addresses), func(a, b netip.Prefix) int { return position(a) - position(b) })
 	return link
+}
+
+func moveToFront(addresses []netip.Prefix, leads func(netip.Prefix) bool) []netip.Prefix {
+	others := slices.DeleteFunc(slices.Clone(addresses), leads)
+	return append(slices.DeleteFunc(addresses, func(p netip.Prefix) bool { return !leads(p) }), others...)
 }
 
 func (w Watcher) firstRouter(ctx context.Context, view *state.View) netip.Addr {
