@@ -125,6 +125,17 @@ func TestConflictMonitorLimitsClaimsPerVIPAndHost(t *testing.T) {
 	}
 }
 
+// A holder without gossip and the API server yields only to announcements, and its own probes cause answers.
+func TestAnswerHidesNoAnnouncement(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := startFixture(t, nil)
+		b.exchange(ethernet.IPv4, arpReply(peer, vip4), ethernet.Gratuitous(peer, vip4)[0])
+		if got := b.takeClaims(); len(got) != 2 || got[0].Kind != Answer || got[1].Kind == Answer {
+			t.Errorf("claims %v, want an answer and an announcement", got)
+		}
+	})
+}
+
 func TestConflictMonitorResetsLimitsOfDroppedVIPs(t *testing.T) {
 	m := newConflictMonitor()
 	m.allowDefense(vip4, epoch)
