@@ -1,0 +1,81 @@
+package election
+
+import "time"
+
+// minRepeatInterval is how long a series of announcements is not restarted, because one event often raises several
+// counts in turn. Until then, the next announcement of the series is at most a second away.
+const minRepeatInterval = 2 * time.Second
+
+// reach is what a director sees of the network. If any count rises, some hosts may have missed its announcements or
+// have received another director's.
+type reach struct {
+	// standbys counts the live peers that claim nothing. hosts and routers count the replies to the latest probe.
+	standbys, hosts, routers int
+	retractions              uint64
+	// probed is false until the first probe, whose replies are no sign of a return.
+	probed bool
+}
+
+func reachOf(reports PeerReports, p NetworkProbe) reach {
+	r := reach{hosts: p.HostsReplied, probed: !p.Start.IsZero()}
+	if p.NodeReplied {
+		r.hosts++
+	}
+	if p.Routers == RouterReplied {
+		r.routers++ // A router that was silent for long is no longer a reference host.
+	}
+	for _, peer := range reports {
+		if peer.live() && !peer.claims() {
+			r.standbys++
+		}
+		r.retractions += peer.Retractions
+	}
+	return r
+}
+
+func (r reach) exceeds(before reach) bool {
+	moreReplies := r.hosts > before.hosts || r.routers > before.routers
+	hostReturned := before.probed && moreReplies
+	return hostReturned || r.standbys > before.standbys || r.retractions > before.retractions
+}
+
+// repetition decides when an active director announces again. No role depends on it.
+type repetition struct {
+	// probe is the latest result, and reach belongs to the latest decision.
+	probe NetworkProbe
+	reach reach
+	// startedAt is when the announcements last started, or zero for a standby.
+	startedAt time.Time
+	due       bool
+	// awaitsRouter is true while the director probes only to notice a router's return.
+	awaitsRouter bool
+}
+
+// update follows each decision. It also continues the probes while the routers are silent, because the election
+// stops probing a dead director when Kubernetes marks its node as not ready.
+func (r *repetition) update(v *View, d *Decision) {
+	before := r.reach
+	r.reach = reachOf(v.PeerReports, r.probe)
+	switch {
+	case !d.Announce:
+		r.startedAt, r.due = time.Time{}, false
+	case r.startedAt.IsZero():
+		r.startedAt = v.Now
+	case r.reach.exceeds(before) && v.Now.Sub(r.startedAt) >= minRepeatInterval:
+		r.startedAt, r.due = v.Now, true
+	}
+	r.awaitsRouter = false
+	if d.Announce && r.probe.Routers == RoutersSilent {
+		suspect, _ := v.suspect(*d)
+		r.awaitsRouter = suspect == ""
+	}
+	if r.awaitsRouter && v.Now.Sub(r.probe.End) >= slowProbeInterval {
+		d.Probe = v.Self.Node
+	}
+}
+
+// take reports whether the announcements must be restarted since the last call.
+func (r *repetition) take() (due bool) {
+	due, r.due = r.due, false
+	return due
+}
