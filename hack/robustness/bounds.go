@@ -53,6 +53,9 @@ func (m *model) allowedOutages(s Service) periods {
 			all = append(all, period{split.from, m.deadline(split.to, electionBound, m.hasDirector)})
 		}
 	}
+	if s == BehindRouter {
+		all = append(all, m.routerOutages()...)
+	}
 	for _, alone := range m.when(m.onlyDeafDirectorRuns) {
 		all = append(all, period{alone.from, alone.to + longElectionBound})
 	}
@@ -195,6 +198,8 @@ func (m *model) hindrance(fault Record, bound time.Duration) time.Duration {
 		return longElectionBound
 	case second, other(func(r Record) bool { return r.is(BlockAPI, BlockGossip) }):
 		return electionBound
+	case m.during(near, cutsRouter):
+		return silentBound // A standby without a router waits for the Lease to expire.
 	default:
 		return 0
 	}

@@ -70,6 +70,9 @@ const (
 	HostProgram = "realserver"
 )
 
+// Router is the LAN's router. Only the simulation can disconnect it.
+const Router = "router"
+
 // The hosts of the site. The first director starts as the active one, and the first worker runs the manager.
 var (
 	Directors = []string{"director1", "director2", "director3"}
@@ -97,6 +100,8 @@ const (
 	WorkerEgress   Service = "worker-egress"
 	// Added is like DR, but exists only while a group of hosts is cut off.
 	Added Service = "added"
+	// BehindRouter is DR for a client behind a router that keeps its neighbor entry. Only the simulation has it.
+	BehindRouter Service = "behind-router"
 	// Racks is the only service of the site with two racks.
 	Racks Service = "racks"
 )
@@ -108,7 +113,8 @@ var Services = []Service{DR, Node, NAT, BGP, Floating, Selected, DirectorEgress,
 // For egress, it returns the node of the pod that connects.
 func (s Service) Servers() []string {
 	return map[Service][]string{
-		DR: DRHosts, Added: DRHosts, BGP: DRHosts, Floating: DRHosts, Node: PodNodes, Racks: PodNodes, NAT: NATHosts, Selected: Workers,
+		DR: DRHosts, Added: DRHosts, BehindRouter: DRHosts, BGP: DRHosts, Floating: DRHosts,
+		Node: PodNodes, Racks: PodNodes, NAT: NATHosts, Selected: Workers,
 		DirectorEgress: Directors[:1], WorkerEgress: Workers[1:],
 	}[s]
 }

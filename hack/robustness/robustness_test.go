@@ -63,7 +63,7 @@ func flawless(schedule Schedule) History {
 		h.Records = append(h.Records, Record{Event: e, Began: e.At, Applied: e.At, Undone: e.At + e.For, Recovered: e.end()})
 	}
 	for t := time.Duration(0); t < h.Length; t += ControlInterval {
-		for _, s := range append([]Service{Added}, Services...) {
+		for _, s := range append([]Service{Added, BehindRouter}, Services...) {
 			h.Requests = append(h.Requests, Request{Service: s, Start: t, Server: s.Servers()[0]})
 		}
 	}

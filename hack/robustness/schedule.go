@@ -52,6 +52,7 @@ func choices() []choice {
 		{weight: 3, kinds: []Kind{Edit}, hosts: DRHosts},
 		{weight: 3, kinds: []Kind{PodRollout}, hosts: PodNodes},
 		{weight: 7, kinds: []Kind{Drain, DirectorRollout}, hosts: Directors},
+		{weight: 0, kinds: []Kind{Disconnect}, hosts: []string{Router}}, // See WithRouterCuts.
 	}
 	for _, name := range slices.Sorted(maps.Keys(Tamperings)) {
 		all = append(all, choice{weight: 2, kinds: []Kind{Tamper}, hosts: Tamperings[name].Hosts, detail: name})

@@ -29,7 +29,7 @@ func drawGroup(random *rand.Rand) []string {
 
 // separationEnd returns until when a separation may make requests fail.
 func (m *model) separationEnd(r Record, s Service) time.Duration {
-	if m.noRouter {
+	if m.missesRouter(period{r.Began, r.Undone}) {
 		return m.deadline(r.Undone, electionBound, m.hasDirector) // Nothing shows the directors where the clients are.
 	}
 	var bound time.Duration

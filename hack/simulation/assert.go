@@ -100,17 +100,17 @@ func (p *Pool) WantNeighborEntries(t *testing.T, want *Node) {
 	}
 }
 
-// Outage runs an event, and returns the longest time for which requests failed.
+// Outage runs an event, and returns the longest time for which the requests of either client failed.
 func (p *Pool) Outage(event func()) (longest time.Duration) {
 	began := p.history.now()
 	event()
 	time.Sleep(robustness.FailStaticBound + sampleInterval) // The last requests end.
-	var current time.Duration
+	current := map[robustness.Service]time.Duration{}
 	for _, r := range p.history.since(began).Requests {
-		if current += sampleInterval; r.Server != "" {
-			current = 0
+		if current[r.Service] += sampleInterval; r.Server != "" {
+			current[r.Service] = 0
 		}
-		longest = max(longest, current)
+		longest = max(longest, current[r.Service])
 	}
 	return longest
 }

@@ -26,12 +26,14 @@ const (
 	cacheSyncTime = 100 * time.Millisecond
 )
 
-// nodeObjects is what the API server stores about one node. The Node is always ready, as it is within its grace period.
+// nodeObjects is what the API server stores about one node. The Node is ready, as it is within its grace period,
+// unless a scenario calls MarkNotReady.
 type nodeObjects struct {
 	// director is nil until the first status has been written. It is never modified.
 	director *v1alpha1.Director
 	rank     peers.Rank
 	podReady bool
+	notReady bool
 }
 
 // runControllers joins the pool, and then exchanges statuses and peers until ctx ends.
@@ -53,12 +55,18 @@ func (p *process) runControllers(ctx context.Context) {
 			return
 		}
 	}
-	p.director.Plans.Program(plantest.Plan(netstate.Key{Addr: VIP}, pool.Servers[0].Addr, pool.Servers[1].Addr))
+	for _, vip := range pool.VIPs {
+		p.director.Plans.Program(plantest.Plan(netstate.Key{Addr: vip}, pool.Servers[0].Addr, pool.Servers[1].Addr))
+	}
 	p.director.Synced(pool.settings.Name)
 }
 
 func (p *process) ListDesired(ctx context.Context) (map[netstate.Key]struct{}, error) {
-	return map[netstate.Key]struct{}{{Addr: VIP}: {}}, p.api.request(ctx, func() error { return nil })
+	desired := map[netstate.Key]struct{}{}
+	for _, vip := range p.node.pool.VIPs {
+		desired[netstate.Key{Addr: vip}] = struct{}{}
+	}
+	return desired, p.api.request(ctx, func() error { return nil })
 }
 
 // followPeers is the controller director.Peers.
@@ -86,7 +94,8 @@ func (n *Node) peers() (others []peers.Peer) {
 		if object := other.object; other != n && object.director != nil {
 			peer := peers.FromDirector(object.director)
 			peer.Rank = object.rank
-			peer.Live = object.podReady && meta.IsStatusConditionTrue(object.director.Status.Conditions, v1alpha1.ConditionReady)
+			directorReady := meta.IsStatusConditionTrue(object.director.Status.Conditions, v1alpha1.ConditionReady)
+			peer.Live = !object.notReady && object.podReady && directorReady
 			others = append(others, peer)
 		}
 	}

@@ -68,7 +68,7 @@ func (h *history) since(from time.Duration) robustness.History {
 	}
 }
 
-// observe runs the client, and records the roles, until ctx ends.
+// observe runs the clients, and records the roles, until ctx ends.
 func (p *Pool) observe(ctx context.Context) {
 	c := client{pool: p}
 	for wakeup.Sleep(ctx, sampleInterval) {
@@ -81,11 +81,13 @@ func (p *Pool) observe(ctx context.Context) {
 		}
 		p.history.addObservation(o)
 		c.step(o.At)
+		routed := robustness.Request{Service: robustness.BehindRouter, Flow: "the VIP", Start: o.At}
+		routed.Server, routed.Err = p.send(p.Router)
+		p.history.addRequest(routed)
 	}
 }
 
-// client sends requests. One succeeds if its packets would travel through the director in the client's neighbor entry
-// to any real server in that director's kernel, and back.
+// client sends requests from the LAN, and resolves the VIP as Linux does.
 type client struct {
 	pool *Pool
 	// resolvedAt is the time of the last ARP request.
@@ -99,7 +101,7 @@ func (c *client) step(now time.Duration) {
 	c.waiting = append(c.waiting, now)
 	for len(c.waiting) > 0 && (target != nil || now-c.waiting[0] > robustness.FailStaticBound) {
 		r := robustness.Request{Service: robustness.DR, Flow: "the VIP", Start: c.waiting[0], Took: now - c.waiting[0]}
-		r.Server, r.Err = c.send(target)
+		r.Server, r.Err = c.pool.send(c.pool.Client)
 		c.pool.history.addRequest(r)
 		c.waiting = c.waiting[1:]
 	}
@@ -110,17 +112,19 @@ func (c *client) step(now time.Duration) {
 	}
 }
 
-func (c *client) send(target *lan.Host) (server, failure string) {
-	p := c.pool
+// send makes a request. It succeeds if its packets would travel through the director in a host's neighbor entry
+// to any real server in that director's kernel, and back.
+func (p *Pool) send(from *lan.Host) (server, failure string) {
+	target := from.Neighbor(VIP)
 	if target == nil {
 		return "", "no host answers ARP"
 	}
-	if !p.LAN.Passes(p.Client, target, lan.Other) {
+	if !p.LAN.Passes(from, target, lan.Other) {
 		return "", target.Name + " is unreachable"
 	}
-	destinations := p.node(target.Name).kernel.Load().realServers()
+	director := p.node(target.Name).kernel.Load()
 	for _, s := range p.Servers {
-		if slices.Contains(destinations, s.Addr) && p.LAN.Passes(target, s, lan.Other) && p.LAN.Passes(s, p.Client, lan.Other) {
+		if director.forwardsTo(s.Addr) && p.LAN.Passes(target, s, lan.Other) && p.LAN.Passes(s, from, lan.Other) {
 			return s.Name, ""
 		}
 	}

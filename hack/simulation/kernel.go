@@ -18,6 +18,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 const (
@@ -61,6 +62,9 @@ func (k *nodeKernel) Facts(context.Context) (kernel.Facts, error) {
 	facts := kernel.Facts{Release: "6.1.0", IPVS: true, Addresses: []netip.Prefix{k.address()}}
 	if gateway := k.node.nextHop(); gateway.IsValid() {
 		facts.Gateways, facts.DefaultRoutes = []netip.Addr{gateway}, []routetable.Reach{{Link: linkName, Gateway: gateway}}
+	}
+	if pool := k.node.pool; pool.podRoutes {
+		facts.Gateways = append(facts.Gateways, pool.Workers[0].Addr, pool.Workers[1].Addr)
 	}
 	if prepared, ok := k.Node(); ok {
 		facts.Links = prepared.Links
@@ -138,18 +142,14 @@ func (*nodeKernel) Counts(context.Context, []netstate.ServiceKey) (map[netstate.
 	return nil, nil
 }
 
-// realServers returns the destinations of the VIP that get new connections.
-func (k *nodeKernel) realServers() (addrs []netip.Addr) {
-	state := k.State()
-	if _, isLocal := state.Addresses[netstate.AddressKey{Link: netstate.DummyLink, Addr: VIP}]; !isLocal {
-		return nil
-	}
-	for key, destination := range state.Destinations {
-		if destination.Weight > 0 {
-			addrs = append(addrs, key.Addr)
-		}
-	}
-	return addrs
+// forwardsTo reports whether a real server gets new connections for the VIP.
+func (k *nodeKernel) forwardsTo(server netip.Addr) (forwards bool) {
+	// Unlike State, Mutate does not copy the entries of all VIPs.
+	k.Mutate(func(state netstate.State) {
+		_, isLocal := state.Addresses[netstate.AddressKey{Link: netstate.DummyLink, Addr: VIP}]
+		forwards = isLocal && state.Destinations[plantest.Destination(netstate.Key{Addr: VIP}, server)].Weight > 0
+	})
+	return forwards
 }
 
 // processKernel keeps the goroutines of a killed process from changing the kernel.

@@ -118,6 +118,12 @@ func (n *Node) Rerank(change func(*peers.Rank)) {
 // Cordon sets whether the node is cordoned.
 func (n *Node) Cordon(cordoned bool) { n.Rerank(func(r *peers.Rank) { r.Cordoned = cordoned }) }
 
+// MarkNotReady does what Kubernetes does when a kubelet has been silent for its grace period.
+func (n *Node) MarkNotReady() (undo func()) {
+	n.pool.api.editObjects(func() { n.object.notReady = true })
+	return func() { n.pool.api.editObjects(func() { n.object.notReady = false }) }
+}
+
 // SetGateway changes the node's default route. A running director gets no notification.
 func (n *Node) SetGateway(gateway Gateway) {
 	n.mu.Lock()

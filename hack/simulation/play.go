@@ -86,7 +86,7 @@ func (p *Pool) separate(e robustness.Event) (undo func()) {
 	return p.Separate(group...)
 }
 
-// applyToHost disturbs a worker or a real server, which matter as reference hosts.
+// applyToHost disturbs the router, a worker or a real server, which matter as reference hosts.
 func (p *Pool) applyToHost(e robustness.Event, host *lan.Host) (undo func()) {
 	if e.Kind == robustness.PowerCut {
 		return host.PowerOff()

@@ -27,16 +27,12 @@ import (
 )
 
 var (
-	network = netip.MustParsePrefix("192.168.11.0/24")
-	// VIP is the pool's only VIP.
-	VIP = hostAddr(200)
+	network = netip.MustParsePrefix("192.168.0.0/16")
+	// VIP is the pool's first VIP, and the only one that the clients use.
+	VIP = netip.MustParseAddr("192.168.12.1")
 )
 
-func hostAddr(number int) netip.Addr {
-	addr := network.Addr().As4()
-	addr[3] = byte(number)
-	return netip.AddrFrom4(addr)
-}
+func hostAddr(number int) netip.Addr { return netip.AddrFrom4([4]byte{192, 168, 11, byte(number)}) }
 
 const (
 	// preemptionDelay is that of the robustness suite.
@@ -64,6 +60,10 @@ type Options struct {
 	// Directors defaults to 2.
 	Directors int
 	Gateway   Gateway
+	// VIPs is the number of VIPs, and defaults to 1.
+	VIPs int
+	// PodRoutes gives each director a route through each worker, which then gets copies of the announcements.
+	PodRoutes bool
 	// Election defaults to a Lease of 3 s, and preemption after 13 s.
 	Election election.Settings
 	// Seed selects the delays and losses of packets, and the start times of processes.
@@ -74,15 +74,17 @@ type Options struct {
 type Pool struct {
 	Directors        []*Node
 	Workers, Servers []*lan.Host
-	// Client sends a request to the VIP every 50 ms, and resolves it again every 7 s. Router never asks for the
-	// VIP, so only announcements change its neighbor entry.
+	// Client sends a request to the VIP every 50 ms, and resolves it again every 7 s. Router forwards as many for a
+	// second client. It never asks for the VIP, so only announcements change its neighbor entry.
 	Client, Router *lan.Host
 	LAN            *lan.Segment
+	VIPs           []netip.Addr
 
 	t         *testing.T
 	settings  state.Pool
 	keys      [][]byte
 	gateway   Gateway
+	podRoutes bool
 	api       *apiServer
 	history   *history
 	log       *slog.Logger
@@ -130,8 +132,11 @@ func newPool(t *testing.T, options Options, logs *bytes.Buffer) *Pool {
 		}
 		return a
 	}}))
-	p.Router, p.Client = p.LAN.Add("router", hostAddr(1)), p.LAN.Add("client", hostAddr(2))
-	p.gateway = options.Gateway
+	p.Router, p.Client = p.LAN.Add(robustness.Router, hostAddr(1)), p.LAN.Add("client", hostAddr(2))
+	p.gateway, p.podRoutes = options.Gateway, options.PodRoutes
+	for vip := VIP; len(p.VIPs) < max(options.VIPs, 1); vip = vip.Next() {
+		p.VIPs = append(p.VIPs, vip)
+	}
 	for i := range 2 {
 		p.Workers = append(p.Workers, p.LAN.Add(robustness.Workers[i], hostAddr(31+i)))
 		p.Servers = append(p.Servers, p.LAN.Add(robustness.DRHosts[i], hostAddr(101+i)))

@@ -143,12 +143,16 @@ func stopsAPIServer(t *testing.T, p *pool, active, _ *node) {
 func pausesActiveProcess(t *testing.T, p *pool, active, standby *node) {
 	p.WantNoLoss(t, func() {
 		resume := active.Pause()
-		p.Router.Resolve(simulation.VIP)
+		asker := p.Workers[0]
+		asker.Resolve(simulation.VIP)
 		p.AwaitActive(t, leaseDuration+takeoverBound, standby)
 		time.Sleep(takeoverBound)
 		resume()
 		for range 200 {
 			p.WantNeighborEntries(t, standby)
+			if got := asker.Neighbor(simulation.VIP); got != standby.Host {
+				t.Fatalf("the neighbor entry of %s points to %v, want %s", asker, got, standby)
+			}
 			time.Sleep(50 * time.Millisecond)
 		}
 		wantSettledOn(t, p, standby)

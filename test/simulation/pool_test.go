@@ -18,6 +18,8 @@ const (
 	cutOffBound = 10 * time.Second
 	// partitionBound is for one director to announce on the router's side of a partition.
 	partitionBound = 20 * time.Second
+	// routerBound is for a router that has missed a takeover, from its return.
+	routerBound = 2 * time.Second
 	// leaseDuration is the pool's default.
 	leaseDuration = 3 * time.Second
 )

@@ -68,17 +68,15 @@ func losesEverythingElse(t *testing.T, p *pool, active, standby *node) {
 	time.Sleep(partitionBound)
 	startAPI := p.StopAPI()
 	healRouter := p.Separate(p.Router)
-	var boot func()
-	p.WantShortOutage(t, electionBound, func() {
-		boot = active.PowerOff()
-		simulation.Eventually(t, electionBound, "the standby announces", standby.Announces)
-	})
-	healRouter()
+	boot := active.PowerOff()
+	simulation.Eventually(t, electionBound, "the standby announces", standby.Announces)
+	simulation.Eventually(t, takeoverBound, "the client sends to it", func() bool { return p.Client.Neighbor(simulation.VIP) == standby.Host })
+	wantRouterInformed(t, p, healRouter, standby)
 	healGossip()
 	startAPI()
 	boot()
 	active.Start()
-	time.Sleep(partitionBound) // The router has missed the first announcements.
+	time.Sleep(partitionBound)
 }
 
 // blocksGossipWithObsoleteRoute expects no change, because the directors answer each other's probes. The standby
@@ -89,4 +87,44 @@ func blocksGossipWithObsoleteRoute(t *testing.T, p *pool, active, standby *node)
 	standby.Start()
 	p.AwaitSettled(t)
 	blocksGossip(t, p, active, standby)
+}
+
+// TestRouterMissesTakeover fails a switch that the active director shares with the router. The router returns first,
+// just after an announcement.
+func TestRouterMissesTakeover(t *testing.T) {
+	for _, tc := range []struct {
+		name   string
+		absent time.Duration
+		// also is a further event, which follows the takeover.
+		also func(p *pool, former *node) (undo func())
+	}{
+		{"for six seconds", 6 * time.Second, nil},
+		{"for 41 seconds", 41 * time.Second, nil},
+		{"without the API server", 41 * time.Second, func(p *pool, _ *node) func() { return p.StopAPI() }},
+		{"until the node is not ready", 41 * time.Second, func(_ *pool, former *node) func() { return former.MarkNotReady() }},
+		{"until it is no reference host", 101 * time.Second, func(_ *pool, former *node) func() { return former.MarkNotReady() }},
+	} {
+		runOnPair(t, tc.name, func(t *testing.T, p *pool, active, standby *node) {
+			healRouter := p.Separate(p.Router)
+			defer active.Cut(simulation.LAN)()
+			p.AwaitActive(t, electionBound, standby)
+			if tc.also != nil {
+				defer tc.also(p, active)()
+			}
+			time.Sleep(tc.absent)
+			wantRouterInformed(t, p, healRouter, standby)
+		})
+	}
+}
+
+// wantRouterInformed reconnects a router that has missed a takeover.
+func wantRouterInformed(t *testing.T, p *pool, heal func(), successor *node) {
+	t.Helper()
+	if p.Router.Neighbor(simulation.VIP) == successor.Host {
+		t.Fatal("the router has not missed the takeover")
+	}
+	heal()
+	returned := time.Now()
+	simulation.Eventually(t, routerBound, "the router sends to the successor", func() bool { return p.Router.Neighbor(simulation.VIP) == successor.Host })
+	t.Logf("the router was informed after %s", time.Since(returned))
 }

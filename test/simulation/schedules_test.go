@@ -33,7 +33,8 @@ func TestSchedules(t *testing.T) {
 		runSeeds(t)
 		return
 	}
-	schedule, command := robustness.Generate(*firstSeed, scheduleLength), fmt.Sprint("make test-simulation SEED=", *firstSeed)
+	schedule := robustness.Generate(*firstSeed, scheduleLength).ForRoles().WithRouterCuts(*firstSeed)
+	command := fmt.Sprint("make test-simulation SEED=", *firstSeed)
 	if *replay != "" {
 		schedule = readSchedule(t, *replay)
 		command += " REPLAY=" + *replay
@@ -100,6 +101,17 @@ func TestSavedSchedules(t *testing.T) {
 				play(t, p, readSchedule(t, file), fmt.Sprintf("go test ./test/simulation -run '%s'", t.Name()))
 			})
 		})
+	}
+}
+
+// TestLimitsCanBeRead only parses the schedules of docs/dev/simulation.md, because they exceed an invariant.
+func TestLimitsCanBeRead(t *testing.T) {
+	files, _ := filepath.Glob("testdata/limits/*.txt")
+	if len(files) == 0 {
+		t.Fatal("testdata/limits has no schedules")
+	}
+	for _, file := range files {
+		readSchedule(t, file)
 	}
 }
 
