@@ -198,6 +198,8 @@ func (m *model) hindrance(fault Record, bound time.Duration) time.Duration {
 		return longElectionBound
 	case second, other(func(r Record) bool { return r.is(BlockAPI, BlockGossip) }):
 		return electionBound
+	case m.during(near, cutsRouter) && !m.hasAPI(fault.Began):
+		return longElectionBound // The Lease may still be extended.
 	case m.during(near, cutsRouter):
 		return silentBound // A standby without a router waits for the Lease to expire.
 	default:

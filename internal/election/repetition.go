@@ -51,8 +51,8 @@ type repetition struct {
 	awaitsRouter bool
 }
 
-// update follows each decision. It also continues the probes while the routers are silent, because the election
-// stops probing a dead director when Kubernetes marks its node as not ready.
+// update follows each decision. It also probes the routers if the election does not. That probes only candidates, and
+// a director that has lost its carrier, or whose node is not ready, is none.
 func (r *repetition) update(v *View, d *Decision) {
 	before := r.reach
 	r.reach = reachOf(v.PeerReports, r.probe)
@@ -65,13 +65,21 @@ func (r *repetition) update(v *View, d *Decision) {
 		r.startedAt, r.due = v.Now, true
 	}
 	r.awaitsRouter = false
-	if d.Announce && r.probe.Routers == RoutersSilent {
+	if d.Announce && r.mayMissRouters(v.PeerReports) {
 		suspect, _ := v.suspect(*d)
 		r.awaitsRouter = suspect == ""
 	}
 	if r.awaitsRouter && v.Now.Sub(r.probe.End) >= slowProbeInterval {
 		d.Probe = v.Self.Node
 	}
+}
+
+// mayMissRouters reports whether the routers are silent, or may have been cut off with a lost peer and are unprobed.
+func (r *repetition) mayMissRouters(reports PeerReports) bool {
+	unprobed := func(peer PeerReport) bool {
+		return peer.Liveness.Lost() && r.probe.Start.Before(later(peer.Liveness.LostAt, r.startedAt))
+	}
+	return r.probe.Routers == RoutersSilent || reports.any(unprobed)
 }
 
 // take reports whether the announcements must be restarted since the last call.

@@ -115,6 +115,22 @@ func TestRouterMissesTakeover(t *testing.T) {
 			wantRouterInformed(t, p, healRouter, standby)
 		})
 	}
+	runOnPair(t, "with a loss of carrier", func(t *testing.T, p *pool, active, standby *node) {
+		healRouter := p.Separate(p.Router)
+		defer active.Cut(simulation.Cable)()
+		p.AwaitActive(t, electionBound, standby)
+		time.Sleep(11 * time.Second)
+		wantRouterInformed(t, p, healRouter, standby)
+	})
+	// The successor has never probed, and a director without a carrier is no candidate.
+	runOnPair(t, "with a handover before the loss of carrier", func(t *testing.T, p *pool, active, standby *node) {
+		healRouter := p.Separate(p.Router)
+		active.Cordon(true)
+		p.AwaitActive(t, partitionBound, standby)
+		defer active.Cut(simulation.Cable)()
+		time.Sleep(11 * time.Second)
+		wantRouterInformed(t, p, healRouter, standby)
+	})
 }
 
 // wantRouterInformed reconnects a router that has missed a takeover.
