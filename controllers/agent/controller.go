@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -137,13 +138,18 @@ func (c *Controller) orderedAddresses(ctx context.Context) ([]netip.Prefix, erro
 	if err := c.Client.Get(ctx, types.NamespacedName{Name: c.Node}, &node, client.UnsafeDisableDeepCopy); client.IgnoreNotFound(err) != nil {
 		return nil, fmt.Errorf("reading RealServerNode %s: %w", c.Node, err)
 	}
+	current := c.Addresses()
 	var reported []netip.Prefix
 	for _, text := range node.Status.Addresses {
-		if prefix, err := netip.ParsePrefix(text); err == nil {
+		prefix, err := netip.ParsePrefix(text)
+		// A floating host address comes first while the node's own is absent, but must not stay there.
+		isOwnNetwork := func(own netip.Prefix) bool { return !own.IsSingleIP() && own.Contains(prefix.Addr()) }
+		floats := prefix.IsSingleIP() && slices.ContainsFunc(current, isOwnNetwork)
+		if err == nil && !floats {
 			reported = append(reported, prefix)
 		}
 	}
-	return topology.KeepChoices(c.Addresses(), reported), nil
+	return topology.KeepChoices(current, reported), nil
 }
 
 // liveReader reads the inputs from the API server, bypassing the cache.

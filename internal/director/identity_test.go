@@ -46,6 +46,7 @@ func TestDirectorKeepsItsAddress(t *testing.T) {
 			{"~192.168.11.5/24 192.168.11.21/24", "192.168.11.21"},
 			{"10.0.0.5/24 192.168.11.21/24", "192.168.11.21"},
 		}},
+		"a public network for the VIPs": {"", []step{{"10.0.0.21/24 203.0.113.2/28", "10.0.0.21"}}},
 		"privacy addresses": {"", []step{
 			{"~fd00:11::5/64 fd00:11::21/64", "fd00:11::21"},
 			{"~fd00:11::3/64 ~fd00:11::21/64", "fd00:11::21"},
@@ -70,7 +71,7 @@ func TestDirectorKeepsItsAddress(t *testing.T) {
 				node, g, leases, dir := newNode(21), &fakeGossip{}, &fakeLeases{}, t.TempDir()
 				node.setAddresses(tc.steps[0].addresses)
 				p, settings := startGossiping(t, node, g, leases, dir), pool()
-				settings.Within = []netip.Addr{netip.MustParseAddr("fd00:11::200")}
+				settings.Within = []netip.Addr{netip.MustParseAddr("fd00:11::200"), netip.MustParseAddr("203.0.113.8")}
 				p.Join(settings)
 				p.SetGossipKeys([][]byte{keylist.NewKey()})
 				p.SetPeers(peers.Rank{}, nil)

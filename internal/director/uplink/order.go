@@ -1,7 +1,6 @@
 package uplink
 
 import (
-	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -12,14 +11,17 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan/topology"
 )
 
-// withStableOrder sorts the addresses by preference: those in a network with one of the pool's ranges lead, because
-// the node needs that network for as long as the pool does, and the rank decides next. With BGP, the first addresses
-// are also next hops, so the source toward the first peer leads, and a new address does not displace the others.
+// withStableOrder sorts the addresses by network, and then by rank. A unique local network with one of the pool's ranges
+// leads, because it outlasts a provider's prefix. In other networks with a range, often only the directors have an
+// address, so they would no longer be adjacent to the nodes.
+//
+// With BGP, the first addresses are also next hops, so the source toward the first peer leads, and a new address does not displace the others.
 func (w Watcher) withStableOrder(ctx context.Context, link netdev.Link) netdev.Link {
 	view := w.Env.View()
-	byRank := func(a, b netip.Prefix) int { return cmp.Compare(link.Ranks[a], link.Ranks[b]) }
-	link.Addresses = slices.SortedStableFunc(slices.Values(link.Addresses), byRank)
-	link.Addresses = moveToFront(link.Addresses, func(p netip.Prefix) bool { return slices.ContainsFunc(view.Pool.Within, p.Contains) })
+	link.Addresses = moveToFront(slices.SortedFunc(slices.Values(link.Addresses), link.Ranks.Compare), func(p netip.Prefix) bool {
+		uniqueLocal := p.Addr().Is6() && p.Addr().IsPrivate()
+		return uniqueLocal && slices.ContainsFunc(view.Pool.Within, p.Contains)
+	})
 	if view.Pool.BGP == nil {
 		return link
 	}

@@ -168,6 +168,12 @@ func (t *Table) record(op netstate.Op) {
 	}
 }
 
+func (t *Table) lastWeight(key netstate.DestinationKey) uint32 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.lastWeights[key]
+}
+
 // Observe adds a service and its destinations to into, if the service exists. If it has fewer
 // destinations than expected, they are read a second time.
 func (t *Table) Observe(ctx context.Context, k netstate.ServiceKey, expected int, into netstate.Observation) error {
@@ -185,6 +191,8 @@ func (t *Table) Observe(ctx context.Context, k netstate.ServiceKey, expected int
 	for d, v := range destinations {
 		if v.value.Weight == 0 {
 			v.value.LastWeight = t.lastWeights[d]
+		} else {
+			delete(t.lastWeights, d) // Another program may have set this weight.
 		}
 		into.Destinations[d], into.Connections[d] = v.value, v.connections
 	}
