@@ -134,7 +134,8 @@ spec:
                       timeout is how long a removed real server, terminating pod or removed endpoint keeps its
                       existing connections. It also applies to the sorry server after the quorum returns.
                       Defaults to 30s. The server is removed earlier if its last connection
-                      ends. A pod's terminationGracePeriodSeconds should be at least this long. A terminating pod
+                      ends. With the scheduler mh, it stays even without connections, but for at most 30s after its pod has gone.
+                      A pod's terminationGracePeriodSeconds should be at least this long. A terminating pod
                       that uses the method Node, or belongs to a Service of type LoadBalancer, keeps its connections
                       until it exits. The timeout does not apply to UDP; see udpFlows. The valid range is 0s to 24h.
                     maxLength: 32
