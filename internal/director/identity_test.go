@@ -13,14 +13,18 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// setAddresses replaces the addresses of eth0. The prefix ~ marks a transient address.
+// setAddresses replaces the addresses of eth0. The prefix ~ marks a transient address, and + a leased one.
 func (n *fakeNode) setAddresses(list string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.link.Addresses, n.link.Ranks = nil, netstate.AddressRanks{}
 	for field := range strings.FieldsSeq(list) {
 		text, transient := strings.CutPrefix(field, "~")
+		text, leased := strings.CutPrefix(text, "+")
 		prefix := netip.MustParsePrefix(text)
+		if leased {
+			n.link.Ranks[prefix] = netstate.LeasedAddress
+		}
 		n.link.Addresses = append(n.link.Addresses, prefix)
 		if transient {
 			n.link.Ranks[prefix] = netstate.TransientAddress
@@ -51,14 +55,16 @@ func TestDirectorKeepsItsAddress(t *testing.T) {
 			{"~fd00:11::5/64 fd00:11::21/64", "fd00:11::21"},
 			{"~fd00:11::3/64 ~fd00:11::21/64", "fd00:11::21"},
 		}},
+		"a unique local network for the VIPs": {"", []step{{"2001:db8:1::7/64 fd00:11::21/64", "2001:db8:1::7"}}},
+		"a second unique local network":       {"", []step{{"+fd00:1::7/64 fd00:11::21/64", "fd00:1::7"}}},
 		"a new prefix": {"", []step{
-			{"2001:db8:1::7/64 fd00:11::21/64", "fd00:11::21"},
+			{"+2001:db8:1::7/64 fd00:11::21/64", "fd00:11::21"},
 			{"~2001:db8:1::7/64 2001:db8:2::8/64 fd00:11::21/64", "fd00:11::21"},
 		}},
 		"an upgrade": {"2001:db8:1::7", []step{
 			{"2001:db8:1::7/64 fd00:11::21/64", "2001:db8:1::7"},
 			{"~2001:db8:1::7/64 2001:db8:2::8/64 fd00:11::21/64", "2001:db8:1::7"},
-			{"2001:db8:2::8/64 fd00:11::21/64", "fd00:11::21"},
+			{"+2001:db8:2::8/64 fd00:11::21/64", "fd00:11::21"},
 		}},
 		"a gap without addresses": {"fd00:11::21", []step{
 			{"fd00:11::5/64 fd00:11::21/64", "fd00:11::21"},

@@ -12,12 +12,12 @@ type reach struct {
 	// standbys counts the live peers that claim nothing. hosts and routers count the replies to the latest probe.
 	standbys, hosts, routers int
 	retractions              uint64
-	// probed is false until the first probe, whose replies are no sign of a return.
-	probed bool
+	// probedAt is zero until the first probe, whose replies are no sign of a return.
+	probedAt time.Time
 }
 
 func reachOf(reports PeerReports, p NetworkProbe) reach {
-	r := reach{hosts: p.HostsReplied, probed: !p.Start.IsZero()}
+	r := reach{hosts: p.HostsReplied, probedAt: p.Start}
 	if p.NodeReplied {
 		r.hosts++
 	}
@@ -35,7 +35,7 @@ func reachOf(reports PeerReports, p NetworkProbe) reach {
 
 func (r reach) exceeds(before reach) bool {
 	moreReplies := r.hosts > before.hosts || r.routers > before.routers
-	hostReturned := before.probed && moreReplies
+	hostReturned := !before.probedAt.IsZero() && moreReplies
 	return hostReturned || r.standbys > before.standbys || r.retractions > before.retractions
 }
 
@@ -47,6 +47,8 @@ type repetition struct {
 	// startedAt is when the announcements last started, or zero for a standby.
 	startedAt time.Time
 	due       bool
+	// changedAt is when the director became active, or last lost a standby.
+	changedAt time.Time
 	// awaitsRouter is true while the director probes only to notice a router's return.
 	awaitsRouter bool
 }
@@ -56,6 +58,14 @@ type repetition struct {
 func (r *repetition) update(v *View, d *Decision) {
 	before := r.reach
 	r.reach = reachOf(v.PeerReports, r.probe)
+	if !d.Announce || r.reach.standbys < before.standbys {
+		r.changedAt = v.Now
+	}
+	// A router that limits ARP drops some probes during a series. Each next reply would start another series, although a
+	// host that has replied since the change has had one.
+	if before.probedAt.After(r.changedAt) {
+		r.reach.hosts, r.reach.routers = max(r.reach.hosts, before.hosts), max(r.reach.routers, before.routers)
+	}
 	switch {
 	case !d.Announce:
 		r.startedAt, r.due = time.Time{}, false

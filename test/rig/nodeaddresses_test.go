@@ -16,7 +16,7 @@ import (
 )
 
 // homeSite has two directors and a worker with one pod each. Besides the VIPs' unique local prefix, their network has
-// a provider's prefix. As with RFC 7217, a node's interface ID differs in each prefix.
+// a provider's prefix, whose addresses have a lifetime. As with RFC 7217, a node's interface ID differs in each prefix.
 type homeSite struct {
 	pool
 	nodes []*rigtest.Node
@@ -41,6 +41,7 @@ func newHomeSite(t *testing.T, prepare func(int, *rigtest.Node)) homeSite {
 		}
 		node := s.AddNode(t, host, labels)
 		node.AddDualStackPod(t, fmt.Sprintf("web-%d", i), appLabels)
+		ipOn(t, node.Name, "address change "+stableAddress(1, i)+" dev eth0 valid_lft 7200 preferred_lft 3600")
 		prepare(i, node)
 		node.Agent.Start(t)
 		s.nodes = append(s.nodes, node)

@@ -12,16 +12,19 @@ import (
 )
 
 // withStableOrder sorts the addresses by network, and then by rank. A unique local network with one of the pool's ranges
-// leads, because it outlasts a provider's prefix. In other networks with a range, often only the directors have an
-// address, so they would no longer be adjacent to the nodes.
+// precedes a provider's prefix, which it outlasts. A range is no other reason to prefer a network, because often only the
+// directors have an address there, and they would no longer be adjacent to the nodes.
 //
 // With BGP, the first addresses are also next hops, so the source toward the first peer leads, and a new address does not displace the others.
 func (w Watcher) withStableOrder(ctx context.Context, link netdev.Link) netdev.Link {
 	view := w.Env.View()
-	link.Addresses = moveToFront(slices.SortedFunc(slices.Values(link.Addresses), link.Ranks.Compare), func(p netip.Prefix) bool {
-		uniqueLocal := p.Addr().Is6() && p.Addr().IsPrivate()
-		return uniqueLocal && slices.ContainsFunc(view.Pool.Within, p.Contains)
-	})
+	link.Addresses = slices.SortedFunc(slices.Values(link.Addresses), link.Ranks.Compare)
+	if startsWithProviderPrefix(link) {
+		link.Addresses = moveToFront(link.Addresses, func(p netip.Prefix) bool {
+			uniqueLocal := p.Addr().Is6() && p.Addr().IsPrivate()
+			return uniqueLocal && slices.ContainsFunc(view.Pool.Within, p.Contains)
+		})
+	}
 	if view.Pool.BGP == nil {
 		return link
 	}
@@ -39,6 +42,14 @@ func (w Watcher) withStableOrder(ctx context.Context, link netdev.Link) netdev.L
 		})
 	}
 	return link
+}
+
+// startsWithProviderPrefix reports whether the first IPv6 address is a global one with a lifetime.
+func startsWithProviderPrefix(link netdev.Link) bool {
+	first := state.Source(link.Addresses, netip.Addr.Is6)
+	return slices.ContainsFunc(link.Addresses, func(p netip.Prefix) bool {
+		return p.Addr() == first && !first.IsPrivate() && link.Ranks[p] != netstate.PermanentAddress
+	})
 }
 
 func moveToFront(addresses []netip.Prefix, leads func(netip.Prefix) bool) []netip.Prefix {
