@@ -36,8 +36,8 @@ func (l *Links) NodeAddresses(ctx context.Context) (NodeAddresses, error) {
 		return NodeAddresses{}, err
 	}
 	all := NodeAddresses{
-		map[netip.Addr]struct{}{}, map[int][]netip.Addr{}, map[int][]netip.Prefix{}, map[int][]netip.Prefix{},
-		map[int]netstate.AddressRanks{},
+		VIPs: map[netip.Addr]struct{}{}, Copies: map[int][]netip.Addr{}, Foreign: map[int][]netip.Prefix{},
+		Own: map[int][]netip.Prefix{}, Ranks: map[int]netstate.AddressRanks{},
 	}
 	for _, a := range list {
 		if prefix := prefixOf(a); a.LinkIndex == dummy.Index && prefix.IsSingleIP() {

@@ -36,6 +36,8 @@ type connections struct {
 	sources map[target]int
 	// directorBootedAt is the time of the last boot of a director.
 	directorBootedAt time.Duration
+	// rehashedAt is when the servers of each service that all directors forward last changed.
+	rehashedAt map[string]time.Duration
 	// mustEnd is set during an event that must end some.
 	mustEnd bool
 	// confirmed counts those that had to survive or to end, and did.
@@ -43,7 +45,7 @@ type connections struct {
 }
 
 func newConnections(now func() time.Duration) *connections {
-	return &connections{capture: &capture{now: now, byPort: map[int][]arrival{}}, sources: map[target]int{}}
+	return &connections{capture: &capture{now: now, byPort: map[int][]arrival{}}, sources: map[target]int{}, rehashedAt: map[string]time.Duration{}}
 }
 
 func persistentSource(family, n int) string {
@@ -141,8 +143,17 @@ func (s *site) mayEndAll() { s.expectEnding(lifecycle.Ending{From: s.traffic.now
 // mayRehash precedes a change of the servers of a service that all directors forward. A director that has booted
 // lacks its older idle connections, and finds their server only by a hash that now changes.
 func (s *site) mayRehash(service string) {
+	s.connections.rehashedAt[service] = s.traffic.now()
 	if bootedAt := s.connections.directorBootedAt; bootedAt != 0 {
 		s.expectEnding(lifecycle.Ending{Service: service, IdleSince: bootedAt, From: s.traffic.now()})
+	}
+}
+
+// directorBoots is mayRehash for the opposite order, in which the hash has changed since an idle connection was opened.
+func (s *site) directorBoots() {
+	s.connections.directorBootedAt = s.traffic.now()
+	for service, changedAt := range s.connections.rehashedAt {
+		s.expectEnding(lifecycle.Ending{Service: service, IdleSince: changedAt, From: s.traffic.now()})
 	}
 }
 

@@ -113,7 +113,7 @@ func (s *site) finishBoot(m *machine) {
 	m.Agent.Start(s.t)
 	if m.isDirector() {
 		m.Director.Start(s.t)
-		s.connections.directorBootedAt = s.traffic.now()
+		s.directorBoots()
 	}
 	if m.index == len(s.machines)-1 {
 		m.Manager.Start(s.t)
