@@ -87,8 +87,7 @@ func cold(director *v1alpha1.Director) bool {
 func syncReportOf(director *v1alpha1.Director) SyncReport {
 	reason := reasonOf(director, v1alpha1.ConditionConnectionsSynced)
 	failed := reason == v1alpha1.ReasonSyncFailed || reason == v1alpha1.ReasonSyncDaemonTaken
-	empty := reason == "" || reason == v1alpha1.ReasonCold
-	return SyncReport{Ports: int(director.Status.SyncPorts), Failed: failed, Empty: empty, Forwards: forwards(director)}
+	return SyncReport{Ports: int(director.Status.SyncPorts), Failed: failed, Empty: reason == v1alpha1.ReasonCold, Forwards: forwards(director)}
 }
 
 // forwards is false for a dead director, whose status is stale.
