@@ -323,12 +323,13 @@ func TestPeers(t *testing.T) {
 	shares := func(p *peers.Peer) { p.SyncAddress, p.Sync.Ports = netip.MustParseAddr("198.51.100.12"), 4 }
 	failed := func(p *peers.Peer) { shares(p); p.Sync.Failed = true }
 	cold := func(p *peers.Peer) { shares(p); p.Cold = true }
+	empty := func(p *peers.Peer) { cold(p); p.Sync.Empty = true }
 	for name, tc := range map[string]struct {
 		objects []client.Object
 		want    []peers.Peer
 	}{
 		"sync is running":          {[]client.Object{listening(metav1.ConditionTrue, v1alpha1.ReasonSynced), good[1], good[2]}, with(shares)},
-		"sync is catching up":      {[]client.Object{listening(metav1.ConditionFalse, v1alpha1.ReasonCold), good[1], good[2]}, with(cold)},
+		"sync is catching up":      {[]client.Object{listening(metav1.ConditionFalse, v1alpha1.ReasonCold), good[1], good[2]}, with(empty)},
 		"sync is starting":         {[]client.Object{listening(metav1.ConditionUnknown, v1alpha1.ReasonStarting), good[1], good[2]}, with(cold)},
 		"sync failed":              {[]client.Object{listening(metav1.ConditionFalse, v1alpha1.ReasonSyncFailed), good[1], good[2]}, with(failed)},
 		"too few sync ports":       {[]client.Object{listening(metav1.ConditionFalse, v1alpha1.ReasonTooFewSyncPorts), good[1], good[2]}, with(shares)},

@@ -56,6 +56,7 @@ func TestDirectorKeepsItsAddress(t *testing.T) {
 			{"~fd00:11::3/64 ~fd00:11::21/64", "fd00:11::21"},
 		}},
 		"a unique local network for the VIPs": {"", []step{{"2001:db8:1::7/64 fd00:11::21/64", "2001:db8:1::7"}}},
+		"keepalived in a provider's prefix":   {"", []step{{"+2001:db8:1::7/64 2001:db8:1::53/64 fd00:11::21/64", "fd00:11::21"}}},
 		"a second unique local network":       {"", []step{{"+fd00:1::7/64 fd00:11::21/64", "fd00:1::7"}}},
 		"a new prefix": {"", []step{
 			{"+2001:db8:1::7/64 fd00:11::21/64", "fd00:11::21"},

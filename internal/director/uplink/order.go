@@ -44,11 +44,11 @@ func (w Watcher) withStableOrder(ctx context.Context, link netdev.Link) netdev.L
 	return link
 }
 
-// startsWithProviderPrefix reports whether the first IPv6 address is a global one with a lifetime.
+// startsWithProviderPrefix reports whether the first IPv6 address is global, and in a network whose addresses have a lifetime.
 func startsWithProviderPrefix(link netdev.Link) bool {
 	first := state.Source(link.Addresses, netip.Addr.Is6)
 	return slices.ContainsFunc(link.Addresses, func(p netip.Prefix) bool {
-		return p.Addr() == first && !first.IsPrivate() && link.Ranks[p] != netstate.PermanentAddress
+		return p.Contains(first) && !first.IsPrivate() && link.Ranks[p] != netstate.PermanentAddress
 	})
 }
 
