@@ -8,12 +8,15 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
@@ -129,22 +132,30 @@ type clients struct {
 func (s *site) newClients() *clients {
 	c := &clients{interval: 250 * time.Millisecond}
 	go func() {
-		for s.t.Context().Err() == nil {
+		// The clients stand for another host, which does not pause while a director uses the guest's only CPU.
+		runtime.LockOSThread()
+		_ = unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: 1}, 0)
+		for next := time.Now(); s.t.Context().Err() == nil; {
 			c.mu.Lock()
-			for _, socket := range c.sockets {
-				_, _ = socket.Write([]byte{1}) // The servers' counters show the result.
-			}
-			interval := c.interval
+			sockets, interval := c.sockets, c.interval
 			c.mu.Unlock()
-			time.Sleep(interval)
+			if len(sockets) == 0 {
+				time.Sleep(interval)
+			}
+			// The clients take turns, because one deletion would otherwise hit or miss them all. Go's timers are too coarse for that.
+			for _, socket := range sockets {
+				_, _ = socket.Write([]byte{1}) // The servers' counters show the result.
+				next = time.Now().Add(max(0, time.Until(next)+interval/time.Duration(len(sockets))))
+				_ = unix.Nanosleep(new(unix.NsecToTimespec(int64(time.Until(next)))), nil)
+			}
 		}
 	}()
 	return c
 }
 
-// connect adds two connections to each VIP.
+// connect adds connections to each VIP.
 func (s *site) connect(c *clients, protocol string) {
-	for _, vip := range slices.Repeat(vips, 2) {
+	for _, vip := range slices.Repeat(vips, map[string]int{"tcp": 2, "udp": 1}[protocol]) {
 		socket, err := network.Dial(network.Client)(s.t.Context(), protocol, netip.AddrPortFrom(netip.MustParseAddr(vip), port).String())
 		rigtest.Must(s.t, err)
 		s.t.Cleanup(func() { _ = socket.Close() })

@@ -306,7 +306,7 @@ func TestReconnectionFromTheSamePortAfterAHandover(t *testing.T) {
 	rigtest.Long(t)
 	d := newDatabase(t, webVIP, webVIP6)
 	d.moveVIPs(t)
-	active, _ := d.roles(t)
+	active, standby := d.roles(t)
 	time.Sleep(syncDelay)
 	ask := func(conn net.Conn) error {
 		rigtest.Must(t, conn.SetDeadline(time.Now().Add(time.Second)))
@@ -329,6 +329,8 @@ func TestReconnectionFromTheSamePortAfterAHandover(t *testing.T) {
 		conns[client] = connect(client)
 	}
 	time.Sleep(syncDelay)
+	// The relay would save a next connection whose own record happened to overtake the stale one.
+	addTable(t, standby.Name, "records", "type filter hook input priority 0\nip saddr "+active.IP()+" udp dport 8848 drop")
 	d.refuseChecks(t, active)
 	losses := make([]int, len(conns))
 	for end := time.Now().Add(2 * removalBound); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
