@@ -154,7 +154,8 @@ func (h syncHost) holders() []bulksync.Holder {
 		peer := set.ByNode(g.Holder)
 		holders[number] = bulksync.Holder{Node: g.Holder, Epoch: g.Epoch, Unneeded: peer.OtherRack, Unsupported: peer.LacksTransfer}
 		if g.Leader {
-			holders[number] = bulksync.Holder{Node: g.Holder, Epoch: g.Epoch, Unneeded: true, Own: true, Behind: h.othersMayHaveConnections(g.Role, set)}
+			behind := h.othersMayHaveConnections(g.Role, set)
+			holders[number] = bulksync.Holder{Node: g.Holder, Epoch: g.Epoch, Unneeded: true, Own: true, Behind: behind}
 		}
 	}
 	return holders
