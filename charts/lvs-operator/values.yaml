@@ -56,6 +56,11 @@ services:
   # Auto, which is recommended, uses kube-proxy for the Services that need no feature of the directors. With
   # ClusterProxy, NetworkPolicies treat client pods as they do behind MetalLB. See docs/guides/network-plugins.md.
   internalClients: Directors
+  # ClusterProxy lets kube-proxy forward all Services, for nodes behind a VPN or an anti-spoofing filter. Pods then see
+  # a node's address instead of the client's, and a failover ends open connections. A Service's annotation takes
+  # precedence, and a Service with the policy Local, egress or balancing settings keeps the directors' forwarding.
+  # Setting or removing the value keeps the Services' addresses, but can end their open connections.
+  forwardingMethod: null
   # Number of nodes that the manager labels as directors if you have labeled none. 0 disables this.
   directors: 3
   # Let a node with the label node.kubernetes.io/exclude-from-external-load-balancers, such as a control plane node,

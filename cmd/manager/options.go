@@ -29,6 +29,7 @@ type options struct {
 	namespace, kubeconfig  string
 	controlPlane           netip.AddrPort
 	internalClients        internalclients.Mode
+	forwardingMethod       v1alpha1.ForwardingMethod
 	withoutClass           bool
 	dialects, extraClasses []string
 	directors              int
@@ -56,6 +57,8 @@ func parse(args []string) (options, error) {
 	f.StringVar((*string)(&o.internalClients), "internal-clients", string(internalclients.Directors),
 		"what handles connections from pods and nodes to Services: Directors; ClusterProxy, with which network policies see the client pod; "+
 			"or Auto, which uses kube-proxy for the Services that need no feature of the directors")
+	f.StringVar((*string)(&o.forwardingMethod), "services-forwarding-method", "",
+		"ClusterProxy lets kube-proxy forward all Services that have no annotation with a method and need no feature of the directors")
 	f.IntVar(&o.directors, "directors", 0,
 		"number of nodes to label as director nodes, unless you have labeled any yourself; 0 disables this")
 	f.BoolVar(&o.excludedStandby, "excluded-standby", false,
@@ -107,6 +110,9 @@ func (o options) validate() error {
 	}
 	if !o.internalClients.Valid() {
 		return fmt.Errorf("--internal-clients %q must be Directors, ClusterProxy or Auto", o.internalClients)
+	}
+	if o.forwardingMethod != "" && o.forwardingMethod != v1alpha1.ForwardingMethodClusterProxy {
+		return fmt.Errorf("--services-forwarding-method %q must be ClusterProxy or empty", o.forwardingMethod)
 	}
 	if o.directors < 0 {
 		return fmt.Errorf("--directors %d is negative", o.directors)

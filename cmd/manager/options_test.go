@@ -15,6 +15,15 @@ func TestExtraClasses(t *testing.T) {
 	}
 }
 
+func TestServicesForwardingMethod(t *testing.T) {
+	for value, valid := range map[string]bool{"": true, "ClusterProxy": true, "DR": false, "kube-proxy": false} {
+		o, err := parse([]string{"--services-forwarding-method=" + value})
+		if (err == nil) != valid || string(o.forwardingMethod) != value {
+			t.Errorf("%q gives %q and the error %v", value, o.forwardingMethod, err)
+		}
+	}
+}
+
 func TestDirectorAffinity(t *testing.T) {
 	const valid = `{"nodeSelectorTerms": [{"matchExpressions": [{"key": "edge", "operator": "Exists"}]}]}`
 	if o, err := parse([]string{"--director-affinity", valid}); err != nil || o.directorAffinity == nil {

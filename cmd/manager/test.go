@@ -65,11 +65,13 @@ func runSubcommand(ctx context.Context, args []string, stdout, stderr io.Writer)
 
 func testCommand(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	var self types.NamespacedName
+	test := selftest.Test{Out: stdout}
 	f := pflag.NewFlagSet("manager test", pflag.ContinueOnError)
 	f.SortFlags = false
 	f.Usage = func() {}
 	f.StringVar(&self.Namespace, "namespace", "", "namespace of the pod that runs this command")
 	f.StringVar(&self.Name, "pod", "", "name of that pod; it owns the objects that the test creates")
+	f.StringVar((*string)(&test.DefaultMethod), "services-forwarding-method", "", "the manager's flag of this name; with ClusterProxy, kube-proxy is tested")
 	timeout := f.Duration("timeout", 4*time.Minute, "time limit for the test")
 	config := f.String("kubeconfig", "", "kubeconfig file (default: the pod's service account)")
 	switch err := f.Parse(args); {
@@ -88,14 +90,14 @@ func testCommand(ctx context.Context, args []string, stdout, stderr io.Writer) i
 	}
 	ctx, cancel := context.WithTimeout(ctx, *timeout)
 	defer cancel()
-	if err := runTest(ctx, self, *config, stdout); err != nil {
+	if err := runTest(ctx, test, self, *config); err != nil {
 		fmt.Fprintf(stderr, "manager test: %v\n", err)
 		return 1
 	}
 	return 0
 }
 
-func runTest(ctx context.Context, self types.NamespacedName, kubeconfigFile string, stdout io.Writer) error {
+func runTest(ctx context.Context, test selftest.Test, self types.NamespacedName, kubeconfigFile string) error {
 	api, err := ctrlmanager.Load(kubeconfigFile)
 	if err != nil {
 		return err
@@ -108,5 +110,6 @@ func runTest(ctx context.Context, self types.NamespacedName, kubeconfigFile stri
 	if err := c.Get(ctx, self, &pod); err != nil {
 		return fmt.Errorf("reading the test's own pod: %w", err)
 	}
-	return selftest.Test{Client: c, Pod: &pod, Out: stdout}.Run(ctx)
+	test.Client, test.Pod = c, &pod
+	return test.Run(ctx)
 }

@@ -72,10 +72,11 @@ func (t Test) service(node int) *corev1.Service {
 		Type: corev1.ServiceTypeLoadBalancer, LoadBalancerClass: new(v1alpha1.LoadBalancerClass), AllocateLoadBalancerNodePorts: new(false),
 		Selector: selector, Ports: []corev1.ServicePort{{Name: "answers", Port: int32(port + node), TargetPort: intstr.FromInt32(port)}},
 	}}
-	service.Annotations = map[string]string{
-		v1alpha1.AnnotationShare: t.name(),
-		// With the default scheduler and --internal-clients=Auto, the clients would test only kube-proxy.
-		v1alpha1.AnnotationBalancing: "scheduler: wlc",
+	service.Annotations = map[string]string{v1alpha1.AnnotationShare: t.name()}
+	// With the default scheduler and --internal-clients=Auto, the clients would test only kube-proxy. That is
+	// right only for a site that has chosen kube-proxy, usually because its network drops what directors forward.
+	if t.DefaultMethod != v1alpha1.ForwardingMethodClusterProxy {
+		service.Annotations[v1alpha1.AnnotationBalancing] = "scheduler: wlc"
 	}
 	return service
 }

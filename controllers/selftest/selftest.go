@@ -44,7 +44,9 @@ type Test struct {
 	Client client.WithWatch
 	// Pod is the pod that runs the test. It owns the objects that the test creates.
 	Pod *corev1.Pod
-	Out io.Writer
+	// DefaultMethod is the manager's default forwarding method, or empty.
+	DefaultMethod v1alpha1.ForwardingMethod
+	Out           io.Writer
 }
 
 // Run performs the test and prints the result. It returns ErrLost if replies were lost, and another

@@ -13,6 +13,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/service/annotation"
+	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
 	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
@@ -21,8 +23,8 @@ import (
 // Nodes can forward connections only to pods whose replies they see. Any other Service is left to
 // the cluster's service proxy, as other load balancers do with all Services.
 
-// whyProxied returns why the connections of a Service are left to the cluster's service proxy, or
-// "".
+// whyProxied returns why the connections of a Service must be left to the cluster's service proxy,
+// whatever the default method is, or "".
 func (c *Controller) whyProxied(ctx context.Context, service *corev1.Service) (string, error) {
 	if !c.manages(service) {
 		return "", nil
@@ -55,6 +57,57 @@ func (c *Controller) whyProxied(ctx context.Context, service *corev1.Service) (s
 		}
 	}
 	return "", nil
+}
+
+// proxiesByDefault reports whether the manager's default method decides about the Service, because neither an
+// annotation nor whyProxied does.
+func (view *serviceView) proxiesByDefault() bool {
+	method, _ := methodOf(view.service)
+	return view.defaultMethod == v1alpha1.ForwardingMethodClusterProxy && method == "" && view.proxyReason == ""
+}
+
+// whyDirectors returns why the directors must forward an address although the default method is ClusterProxy, or "".
+// Port ranges are no reason, because the manager chose them and can list the ports instead.
+func (view *serviceView) whyDirectors(addr netip.Addr) string {
+	egress, _ := annotation.Egress(view.service, nil)
+	switch {
+	case isLocal(view.service):
+		return "the Service has externalTrafficPolicy Local"
+	case egress != nil:
+		return "the Service has the annotation " + v1alpha1.AnnotationEgress
+	case balancing.Declares(view.service):
+		return "the Service has the annotation " + v1alpha1.AnnotationBalancing
+	}
+	if stored := view.servers[addr]; stored != nil {
+		if setting := internalclients.DirectorSetting(&stored.Spec); setting != "" {
+			return fmt.Sprintf("VirtualServer %s sets %s", stored.Name, setting)
+		}
+	}
+	return ""
+}
+
+// delegates reports whether all connections to an address are left to the cluster's service proxy.
+func (view *serviceView) delegates(addr netip.Addr) bool {
+	return view.proxyReason != "" || view.proxiesByDefault() && view.whyDirectors(addr) == ""
+}
+
+// forwardingNotes explains, for the Service's condition, who forwards the addresses if that is not simply the directors.
+func (view *serviceView) forwardingNotes(addrs []netip.Addr) (notes []string) {
+	const delegated = "connections are left to the cluster's service proxy, which may hide client addresses, because "
+	if view.proxyReason != "" {
+		return []string{delegated + view.proxyReason}
+	}
+	if !view.proxiesByDefault() {
+		return nil
+	}
+	for _, addr := range addrs {
+		if why := view.whyDirectors(addr); why != "" {
+			notes = append(notes, "the directors forward connections although services.forwardingMethod is ClusterProxy, because "+why)
+		} else {
+			notes = append(notes, delegated+"services.forwardingMethod is ClusterProxy")
+		}
+	}
+	return slices.Compact(notes)
 }
 
 // nonPodEndpoints returns the sorted addresses of the endpoints that directors cannot match to a

@@ -41,6 +41,8 @@ type Controller struct {
 	ExtraClasses []string
 	// InternalClients selects the Services whose clients inside the cluster are left to its service proxy.
 	InternalClients internalclients.Mode
+	// DefaultMethod is empty, or ClusterProxy to leave all Services that need no feature of the directors to that proxy.
+	DefaultMethod v1alpha1.ForwardingMethod
 	// EnabledDialects lists the other load balancers whose annotations apply. See Dialects.
 	EnabledDialects []string
 	Events          events.EventRecorder
@@ -149,8 +151,10 @@ type serviceView struct {
 	servers map[netip.Addr]*v1alpha1.VirtualServer
 	// live is set if the objects were read from the API server, bypassing the cache.
 	live bool
-	// proxyReason is why connections are left to the cluster's service proxy, or empty.
+	// proxyReason is why connections must be left to the cluster's service proxy, or empty.
 	proxyReason string
+	// defaultMethod is the controller's DefaultMethod.
+	defaultMethod v1alpha1.ForwardingMethod
 	// proxyPools are the pools in which that proxy handles only the clients inside the cluster.
 	proxyPools map[string]bool
 	// internalClients is the controller's mode. With Auto, a VirtualServer in proxyPools may still need the directors.
@@ -167,7 +171,7 @@ type serviceView struct {
 
 // read reads a Service, and the VirtualServers in its namespace that match filter.
 func (c *Controller) read(ctx context.Context, reader client.Reader, name types.NamespacedName, filter client.ListOption) (*serviceView, error) {
-	view := &serviceView{name: name, servers: map[netip.Addr]*v1alpha1.VirtualServer{}, internalClients: c.InternalClients}
+	view := &serviceView{name: name, servers: map[netip.Addr]*v1alpha1.VirtualServer{}, internalClients: c.InternalClients, defaultMethod: c.DefaultMethod}
 	var service corev1.Service
 	err := reader.Get(ctx, name, &service)
 	if client.IgnoreNotFound(err) != nil {

@@ -99,9 +99,7 @@ func (c *Controller) condition(allocator ipam.Allocator, view *serviceView, prob
 			condition.Reason = v1alpha1.ReasonAddressOutsideRange
 			condition.Message += fmt.Sprintf("; the Service keeps %s, although no range offers it any longer", formatList(outside))
 		}
-		if view.proxyReason != "" {
-			condition.Message += "; connections are left to the cluster's service proxy, which may hide client addresses, because " + view.proxyReason
-		}
+		messages = append(view.forwardingNotes(announced), messages...)
 	default:
 		condition.Reason = v1alpha1.ReasonNotAnnounced
 		condition.Message = "no director announces the address yet"

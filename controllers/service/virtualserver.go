@@ -59,7 +59,7 @@ func (view *serviceView) desiredServer(addr netip.Addr, pool string, ports []ipa
 		vs.Spec.Persistence = &v1alpha1.Persistence{Timeout: metav1.Duration{Duration: timeout}, IPv4PrefixLength: 32, IPv6PrefixLength: 128}
 	}
 	vs.Spec.ForwardingMethod, _ = methodOf(service)
-	if view.proxyReason != "" {
+	if view.delegates(addr) {
 		vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodClusterProxy
 	} else if view.proxyPools[pool] {
 		view.setInternalClients(vs, view.servers[addr])

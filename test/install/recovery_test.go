@@ -30,7 +30,7 @@ func codeBlock(t *testing.T, guide, info string) string {
 
 func TestForgottenValuesKeepThePool(t *testing.T) {
 	c := newCluster(t)
-	c.install(t, "--set", "services.extraClasses={old},services.internalClients=Auto,pool.election.groups=2")
+	c.install(t, "--set", "services.extraClasses={old},services.internalClients=Auto,services.forwardingMethod=ClusterProxy,pool.election.groups=2")
 	c.apply(t, userOfPool)
 	before := c.pool(t)
 	forgetful := upgradeCommand("--values", saved(t, "image: {tag: 0123456}\nskipCRDCheck: true"))
@@ -45,6 +45,9 @@ func TestForgottenValuesKeepThePool(t *testing.T) {
 		flags := c.run(t, "KUBECTL", "get", "deployments", "-A", "-o=jsonpath={..args}")
 		if !strings.Contains(flags, "--services-without-class") || !strings.Contains(flags, "--extra-classes=old") {
 			t.Errorf("a manager with %s would release addresses", flags)
+		}
+		if !strings.Contains(flags, "--services-forwarding-method=ClusterProxy") {
+			t.Errorf("a manager with %s would take the Services from kube-proxy", flags)
 		}
 		// The chart of 0.6.0 would pass a single argument on to its own manager.
 		if !strings.Contains(flags, `"--internal-clients","Auto"`) {

@@ -60,7 +60,7 @@ The release's DirectorPool as JSON, if it is in use and all values that would cr
 {{- /* Auto is an argument of its own; see manager.yaml. The last occurrence of the flag applies. */ -}}
 {{- if or (eq $previous "--internal-clients") (hasPrefix "--internal-clients=" .) }}{{ $auto = eq . "Auto" }}{{ end -}}
 {{- $previous = . -}}
-{{- if regexMatch "^--((read-annotations|internal-clients|extra-classes)=|services-without-class)" . -}}
+{{- if regexMatch "^--((read-annotations|internal-clients|services-forwarding-method|extra-classes)=|services-without-class)" . -}}
 {{- $flags = append $flags . -}}
 {{- end -}}
 {{- end -}}

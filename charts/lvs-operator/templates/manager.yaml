@@ -118,6 +118,9 @@ spec:
         - --internal-clients
         - Auto
         {{- end }}
+        {{- with .Values.services.forwardingMethod }}
+        - --services-forwarding-method={{ . }}
+        {{- end }}
         {{- with .Values.services.extraClasses }}
         - --extra-classes={{ join "," . }}
         {{- end }}

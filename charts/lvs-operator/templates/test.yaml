@@ -83,7 +83,7 @@ spec:
     image: {{ include "lvs-operator.image" . | quote }}
     imagePullPolicy: {{ .Values.image.pullPolicy }}
     command: [/manager]
-    args: [test, --namespace=$(NAMESPACE), --pod=$(POD)]
+    args: [test, --namespace=$(NAMESPACE), --pod=$(POD){{ with .Values.services.forwardingMethod }}, --services-forwarding-method={{ . }}{{ end }}]
     envFrom:
     - configMapRef:
         name: {{ include "lvs-operator.hooksIgnored" . }}

@@ -44,22 +44,40 @@ type Decision struct {
 // Decide evaluates the stored VirtualServer of a Service, which has both declared and edited settings. Until it
 // exists, vs is nil and the directors are chosen, so that its consecutive ports can become ranges.
 func Decide(vs *v1alpha1.VirtualServer) Decision {
-	if vs == nil || specNeedsDirectors(&vs.Spec) {
+	if vs == nil || DirectorSetting(&vs.Spec) != "" || hasRanges(&vs.Spec) {
 		return Decision{}
 	}
 	record := cmp.Or(vs.Annotations[Annotation], whyPodsNeedDirectors(vs))
 	return Decision{Proxy: record == "", Record: record}
 }
 
-// specNeedsDirectors reports whether a spec has a setting that kube-proxy lacks. Persistence and drain are not
+// DirectorSetting returns the name of a setting in a spec that kube-proxy lacks, or "". Persistence and drain are not
 // among them: kube-proxy has session affinity, and keeps connections until their pod exits.
-func specNeedsDirectors(spec *v1alpha1.VirtualServerSpec) bool {
-	detectsFailures := len(spec.HealthChecks) > 0 || spec.PassiveDetection == v1alpha1.PassiveDetectionEnabled ||
-		spec.OnNodeFailure == v1alpha1.OnFailureRemove
-	hasOtherServers := len(spec.RealServers) > 0 || spec.PodSelector != nil || spec.SorryServer != nil
-	shapesLoad := !schedulesEvenly(spec) || spec.SlowStart != nil || spec.ConnectionLimit != nil
-	hasRanges := slices.ContainsFunc(spec.Ports, func(p v1alpha1.Port) bool { return p.EndPort != 0 })
-	return detectsFailures || hasOtherServers || shapesLoad || hasRanges || spec.Egress != nil
+func DirectorSetting(spec *v1alpha1.VirtualServerSpec) string {
+	for _, setting := range []struct {
+		name string
+		used bool
+	}{
+		{"healthChecks", len(spec.HealthChecks) > 0},
+		{"passiveDetection", spec.PassiveDetection == v1alpha1.PassiveDetectionEnabled},
+		{"onNodeFailure", spec.OnNodeFailure == v1alpha1.OnFailureRemove},
+		{"realServers", len(spec.RealServers) > 0},
+		{"podSelector", spec.PodSelector != nil},
+		{"sorryServer", spec.SorryServer != nil},
+		{"scheduler", !schedulesEvenly(spec)},
+		{"slowStart", spec.SlowStart != nil},
+		{"connectionLimit", spec.ConnectionLimit != nil},
+		{"egress", spec.Egress != nil},
+	} {
+		if setting.used {
+			return setting.name
+		}
+	}
+	return ""
+}
+
+func hasRanges(spec *v1alpha1.VirtualServerSpec) bool {
+	return slices.ContainsFunc(spec.Ports, func(p v1alpha1.Port) bool { return p.EndPort != 0 })
 }
 
 // schedulesEvenly reports whether the scheduler ignores load and client identity, as kube-proxy's random choice does.
