@@ -61,6 +61,9 @@ services:
   # precedence, and a Service with the policy Local, egress or balancing settings keeps the directors' forwarding.
   # Setting or removing the value keeps the Services' addresses, but can end their open connections.
   forwardingMethod: null
+  # Replace an automatically assigned address that is no longer in any range, as after a change of the IPv6 prefix.
+  # Connections to the old address end. Requested addresses stay, and a missing pool or family moves nothing.
+  followRanges: false
   # Number of nodes that the manager labels as directors if you have labeled none. 0 disables this.
   directors: 3
   # Let a node with the label node.kubernetes.io/exclude-from-external-load-balancers, such as a control plane node,

@@ -31,6 +31,7 @@ type options struct {
 	internalClients        internalclients.Mode
 	forwardingMethod       v1alpha1.ForwardingMethod
 	withoutClass           bool
+	followRanges           bool
 	dialects, extraClasses []string
 	directors              int
 	excludedStandby        bool
@@ -59,6 +60,7 @@ func parse(args []string) (options, error) {
 			"or Auto, which uses kube-proxy for the Services that need no feature of the directors")
 	f.StringVar((*string)(&o.forwardingMethod), "services-forwarding-method", "",
 		"ClusterProxy lets kube-proxy forward all Services that have no annotation with a method and need no feature of the directors")
+	f.BoolVar(&o.followRanges, "services-follow-ranges", false, "replace an automatically assigned address that is no longer in any range")
 	f.IntVar(&o.directors, "directors", 0,
 		"number of nodes to label as director nodes, unless you have labeled any yourself; 0 disables this")
 	f.BoolVar(&o.excludedStandby, "excluded-standby", false,

@@ -43,6 +43,8 @@ type Controller struct {
 	InternalClients internalclients.Mode
 	// DefaultMethod is empty, or ClusterProxy to leave all Services that need no feature of the directors to that proxy.
 	DefaultMethod v1alpha1.ForwardingMethod
+	// FollowRanges replaces an automatically assigned address that has left all ranges.
+	FollowRanges bool
 	// EnabledDialects lists the other load balancers whose annotations apply. See Dialects.
 	EnabledDialects []string
 	Events          events.EventRecorder

@@ -40,7 +40,7 @@ func (c *Controller) allocator(ctx context.Context) (ipam.Allocator, error) {
 	users := &users{reader: c.Client, pools: pools.Items, namespaces: namespaces, now: c.Now()}
 	listed := sync.OnceValue(func() map[netip.Addr]bool { return nodeStatusAddresses(ctx, c.Client) })
 	allocator := ipam.Allocator{
-		Now: c.Now(),
+		Now: c.Now(), FollowRanges: c.FollowRanges,
 		Reserved: func(addr netip.Addr) string {
 			return cmp.Or(nodes[addr], infrastructure[addr], nets.describeSpecial(addr))
 		},
@@ -122,7 +122,7 @@ func (c *Controller) source(ctx context.Context, pool string, rule *v1alpha1.All
 		mode = ipam.Automatic
 	}
 	return ipam.Source{
-		Pool: pool, Name: rule.Name, Mode: mode, Contains: ranges.Contains,
+		Pool: pool, Name: rule.Name, Mode: mode, Contains: ranges.Contains, Invalid: len(ranges) < len(rule.Addresses),
 		Addresses: func(family ipam.Family) iter.Seq[netip.Addr] { return inFamily(ranges, family) },
 		Admits: memoized(func(service types.NamespacedName) bool {
 			return inNamespace(service.Namespace) &&

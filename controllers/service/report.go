@@ -50,6 +50,21 @@ func (c *Controller) warn(view *serviceView, problems []ipam.Problem) {
 	}
 }
 
+// reasonAddressReplaced is the reason of the event about an address that has followed the ranges.
+const reasonAddressReplaced = "AddressReplaced"
+
+// reportMoves emits an event for each retired address that a Publish has replaced.
+func (c *Controller) reportMoves(view *serviceView, step ipam.Step) {
+	for _, addr := range step.Addresses {
+		for _, old := range step.Retired {
+			if vs := view.servers[addr]; vs != nil && ipam.FamilyOf(old) == ipam.FamilyOf(addr) {
+				c.Events.Eventf(view.service, vs, corev1.EventTypeNormal, reasonAddressReplaced, "GiveAddress",
+					"%s replaces %s, which is no longer in any range", addr, old)
+			}
+		}
+	}
+}
+
 var problemSeed = maphash.MakeSeed()
 
 // report publishes the problems of a Service in its condition and in events.

@@ -32,7 +32,11 @@ func (c *Controller) perform(ctx context.Context, view *serviceView, step decisi
 		}
 		return err
 	case ipam.Publish:
-		return c.publish(ctx, view, step.Addresses, step.Kept)
+		if err := c.publish(ctx, view, step.Addresses, step.Kept); err != nil {
+			return err
+		}
+		c.reportMoves(view, step.Step)
+		return nil
 	case ipam.DeleteServer:
 		return c.deleteServer(ctx, view, step.Addr)
 	default:
@@ -58,6 +62,9 @@ func (c *Controller) writeClaim(ctx context.Context, view *serviceView, step dec
 	}
 	changed := before.DeepCopy()
 	changed.Spec = specOf(step.Addr, claimOf(before).After(step.Step, view.name, c.Now()))
+	if step.Discard && len(changed.Spec.Holders)+len(changed.Spec.HeldFor) == 0 {
+		return c.deleteClaim(ctx, before)
+	}
 	if err := c.Client.Update(ctx, changed); err != nil {
 		return fmt.Errorf("updating the AddressClaim of %s for Service %s: %w", step.Addr, view.name, err)
 	}
@@ -65,6 +72,17 @@ func (c *Controller) writeClaim(ctx context.Context, view *serviceView, step dec
 	if !addsHolder(before, changed) {
 		c.planner.invalidate()
 	}
+	return nil
+}
+
+// deleteClaim deletes an AddressClaim, unless it has changed since it was read.
+func (c *Controller) deleteClaim(ctx context.Context, claim *v1alpha1.AddressClaim) error {
+	err := c.Client.Delete(ctx, claim, client.Preconditions{UID: &claim.UID, ResourceVersion: &claim.ResourceVersion})
+	if client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("deleting AddressClaim %s: %w", claim.Name, err)
+	}
+	c.claims.set(claim, false)
+	c.planner.invalidate()
 	return nil
 }
 

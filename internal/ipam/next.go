@@ -46,10 +46,15 @@ type Step struct {
 	Addresses []netip.Addr
 	// Kept are the existing addresses that a Publish leaves in the status, because the Service waits for them.
 	Kept []netip.Addr
+	// Retired are the addresses that a Publish removes from the status, and that have left all ranges under FollowRanges.
+	Retired []netip.Addr
 	// Requested is set in a Take of an address that the Service requests or had before.
 	Requested bool
 	// Reserve is set in a Release after which the address stays reserved for the Service.
 	Reserve bool
+	// Discard is set in a Release after which the claim is deleted if it is empty. No Service can get the address
+	// again, and claims would otherwise accumulate with each change of the ranges.
+	Discard bool
 }
 
 // State is the stored state of a Service.
@@ -108,7 +113,7 @@ func (a Allocator) Next(s State, plan Plan) (Step, []Problem) {
 	kept, abandoned := a.otherFamily(s.Service, published)
 	hasLeftover := len(published) > 0 && len(abandoned) > 0
 	if hasLeftover || !slices.Equal(published, sortedUnique(s.Published)) {
-		return Step{Action: Publish, Addresses: published, Kept: kept}, problems
+		return Step{Action: Publish, Addresses: published, Kept: kept, Retired: a.retiredFrom(s.Service, held, published)}, problems
 	}
 	if step := s.formerServerStep(published); step.Action != Nothing {
 		return step, problems
@@ -116,7 +121,9 @@ func (a Allocator) Next(s State, plan Plan) (Step, []Problem) {
 	surplus := slices.DeleteFunc(slices.Concat(held, slices.Collect(maps.Keys(s.Servers))), func(addr netip.Addr) bool {
 		return slices.Contains(desired, addr) || slices.Contains(published, addr)
 	})
-	return s.releaseStep(surplus), problems
+	step = s.releaseStep(surplus)
+	step.Discard = step.Action == Release && a.retired(step.Addr)
+	return step, problems
 }
 
 // staleAddresses returns the addresses that a deleted Service of the same name still holds, and that
@@ -164,7 +171,7 @@ func (s *Service) preferred(has []netip.Addr) netip.Addr {
 }
 
 // fitting returns the address that satisfies a Service's request, among those that it has of a family.
-// A range that has changed since the assignment takes nothing away.
+// A range that has changed since the assignment takes nothing away, except with FollowRanges.
 func (a Allocator) fitting(s *Service, family Family, has []netip.Addr) netip.Addr {
 	pinned := s.pinned(family)
 	fits := slices.DeleteFunc(slices.Clone(has), func(addr netip.Addr) bool {
@@ -177,7 +184,7 @@ func (a Allocator) fitting(s *Service, family Family, has []netip.Addr) netip.Ad
 		case pinned:
 			return !s.requests(addr)
 		default:
-			return a.avoids(s, addr) || current.Range != s.Range && !a.mayKeep(s, addr)
+			return a.avoids(s, addr) || a.mustLeave(s, addr) || current.Range != s.Range && !a.mayKeep(s, addr)
 		}
 	})
 	if len(fits) == 0 {

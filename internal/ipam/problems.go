@@ -160,7 +160,7 @@ func (a Allocator) review(s *Service, addr netip.Addr, holder Holder) []Problem 
 	if s.Frozen {
 		return nil
 	}
-	problems := a.replacement(s, addr)
+	problems := slices.Concat(a.replacement(s, addr), a.retention(s, addr))
 	if len(holder.Ports) < len(s.Ports) {
 		problems = append(problems, a.portProblem(s, addr, holder.Ports))
 	}

@@ -33,6 +33,16 @@ type Source struct {
 	Reaches func(netip.Addr) bool
 	// Admits reports whether the entry selects the Service's namespace and labels.
 	Admits func(types.NamespacedName) bool
+	// Invalid is set if a part of the entry could not be parsed, so that the source lacks addresses.
+	Invalid bool
+}
+
+// has reports whether the source has addresses of a family.
+func (s Source) has(family Family) bool {
+	for range s.Addresses(family) {
+		return true
+	}
+	return false
 }
 
 func (s Source) reaches(addr netip.Addr) bool { return s.Reaches == nil || s.Reaches(addr) }
@@ -65,7 +75,9 @@ type Allocator struct {
 	HasNamespace func(string) bool
 	// Occupied are addresses that directors would not announce, such as those of other hosts.
 	Occupied map[netip.Addr]bool
-	Now      time.Time
+	// FollowRanges replaces an address that a Service holds but does not request, once it has left all ranges.
+	FollowRanges bool
+	Now          time.Time
 
 	// held indexes Claims by holder while a plan is computed.
 	held map[types.NamespacedName][]netip.Addr
@@ -103,7 +115,7 @@ func (a Allocator) allowed(service types.NamespacedName, addr netip.Addr) (allow
 }
 
 // Outside returns the addresses of a Service that no range offers to it any longer. The Service
-// keeps them.
+// keeps them, unless FollowRanges applies.
 func (a Allocator) Outside(service types.NamespacedName, addrs []netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(slices.Clone(addrs), func(addr netip.Addr) bool {
 		allowed, _ := a.allowed(service, addr)

@@ -21,10 +21,10 @@ rules:
 - apiGroups: [""]
   resources: [services/status]
   verbs: [patch]
-# Address assignments. Claims are not deleted, because they also record reservations.
+# Address assignments. Only services.followRanges deletes claims, which also record reservations.
 - apiGroups: [lvs-operator.io]
   resources: [addressclaims]
-  verbs: [get, list, watch, create, update]
+  verbs: [get, list, watch, create, update, delete]
 # The manager creates a VirtualServer for each address of a Service.
 - apiGroups: [lvs-operator.io]
   resources: [virtualservers]

@@ -121,6 +121,9 @@ spec:
         {{- with .Values.services.forwardingMethod }}
         - --services-forwarding-method={{ . }}
         {{- end }}
+        {{- if .Values.services.followRanges }}
+        - --services-follow-ranges
+        {{- end }}
         {{- with .Values.services.extraClasses }}
         - --extra-classes={{ join "," . }}
         {{- end }}
