@@ -74,6 +74,14 @@ func (c *claimCache) plan(allocator ipam.Allocator, requests []*ipam.Service) ip
 	return allocator.Plan(requests)
 }
 
+// free counts the free addresses of a source, based on the cached claims.
+func (c *claimCache) free(allocator ipam.Allocator, source ipam.Source) (free int, exact bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	allocator.Claims = c.claims
+	return allocator.Free(source, maxCounted)
+}
+
 // portCount returns the largest number of its requested ports that a Service has on one address.
 func (c *claimCache) portCount(request *ipam.Service) int {
 	c.mu.Lock()

@@ -25,7 +25,9 @@ import (
 // it as metrics.
 type Counter struct {
 	Client client.Client
-	Now    func() time.Time
+	// Services is the controller that allocates the addresses. It decides which of them are free.
+	Services *Controller
+	Now      func() time.Time
 
 	// counted holds the time of each pool's last count.
 	counted map[string]time.Time

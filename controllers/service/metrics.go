@@ -1,14 +1,26 @@
 package service
 
 import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
+const (
+	// maxCounted limits the free addresses of a family that a scrape visits. Beyond it, all without a holder count as free.
+	maxCounted = 1024
+	// collectTimeout limits how long a scrape waits for caches that are still being filled.
+	collectTimeout = 5 * time.Second
+)
+
 var (
 	usedAddresses = prometheus.NewDesc("lvs_range_used_addresses", "Addresses of the range that Services hold.", []string{"pool", "range"}, nil)
-	freeAddresses = prometheus.NewDesc("lvs_range_free_addresses", "Addresses of the range that no Service holds.", []string{"pool", "range"}, nil)
+	freeAddresses = prometheus.NewDesc("lvs_range_free_addresses", "Addresses of the range that a new Service can get.", []string{"pool", "range"}, nil)
 )
 
 // Describe implements prometheus.Collector.
@@ -18,14 +30,36 @@ func (c *Counter) Describe(out chan<- *prometheus.Desc) {
 }
 
 // Collect implements prometheus.Collector. Only the leader among the managers has series.
+// It counts the free addresses now, because they also depend on nodes, VirtualServers and the time.
 func (c *Counter) Collect(out chan<- prometheus.Metric) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	for pool, ranges := range c.ranges {
-		for _, r := range ranges {
-			out <- prometheus.MustNewConstMetric(usedAddresses, prometheus.GaugeValue, float64(r.Used), pool, r.Name)
-			out <- prometheus.MustNewConstMetric(freeAddresses, prometheus.GaugeValue, float64(r.Addresses-r.Used), pool, r.Name)
+	counted := maps.Clone(c.ranges)
+	c.mu.Unlock()
+	if len(counted) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), collectTimeout)
+	defer cancel()
+	allocator, err := c.Services.allocator(ctx)
+	if err != nil {
+		out <- prometheus.NewInvalidMetric(freeAddresses, err)
+		return
+	}
+	for _, source := range allocator.Sources {
+		ranges := counted[source.Pool]
+		i := slices.IndexFunc(ranges, func(r v1alpha1.RangeStatus) bool { return r.Name == source.Name })
+		if i < 0 {
+			continue // The entry is newer than the last count.
 		}
+		free, exact := c.Services.claims.free(allocator, source)
+		if !exact {
+			free = max(free, int(ranges[i].Addresses-ranges[i].Used))
+		}
+		if ctx.Err() != nil {
+			return // After a failed lookup, the allocator takes an address for used.
+		}
+		out <- prometheus.MustNewConstMetric(usedAddresses, prometheus.GaugeValue, float64(ranges[i].Used), source.Pool, source.Name)
+		out <- prometheus.MustNewConstMetric(freeAddresses, prometheus.GaugeValue, float64(free), source.Pool, source.Name)
 	}
 }
 

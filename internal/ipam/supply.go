@@ -59,3 +59,26 @@ func (a Allocator) newSupply(source Source, family Family, projected map[netip.A
 	s.addrs = slices.Concat(s.addrs, s.reserved, leaving)
 	return s
 }
+
+// Free returns how many more addresses a source can give to Services that do not request them, in the scarcer of its
+// families. An address that is reserved for a deleted Service counts, because a Service of that namespace can get it.
+// Counting stops at limit, and exact is then false.
+func (a Allocator) Free(source Source, limit int) (free int, exact bool) {
+	var counts []int
+	for _, family := range []Family{IPv4, IPv6} {
+		if !source.has(family) {
+			continue
+		}
+		if addrs := a.newSupply(source, family, a.Claims, limit).addrs; len(addrs) < limit {
+			counts = append(counts, len(sortedUnique(addrs))) // The ranges of a source can overlap.
+		}
+	}
+	switch {
+	case len(counts) > 0:
+		return slices.Min(counts), true
+	case source.has(IPv4) || source.has(IPv6):
+		return limit, false
+	default:
+		return 0, true
+	}
+}
