@@ -40,6 +40,20 @@ var ownDialect = dialect{
 	addresses: []string{v1alpha1.AnnotationAddresses}, ranges: []string{v1alpha1.AnnotationRange}, shares: []string{v1alpha1.AnnotationShare},
 }
 
+// ownSettings are our annotations that users set on a Service, and ownRecords those that the manager writes there.
+var (
+	ownSettings = []string{
+		v1alpha1.AnnotationAddresses, v1alpha1.AnnotationRange, v1alpha1.AnnotationShare,
+		v1alpha1.AnnotationBalancing, v1alpha1.AnnotationEgress, v1alpha1.AnnotationForwardingMethod,
+	}
+	ownRecords = []string{v1alpha1.AnnotationAssignedAddresses, v1alpha1.AnnotationLastGoodBalancing}
+)
+
+// isUnknown reports whether an annotation has our prefix, but no meaning on a Service.
+func isUnknown(annotation string) bool {
+	return hasAnyPrefix(annotation, ownDialect.prefixes) && !slices.Contains(ownSettings, annotation) && !slices.Contains(ownRecords, annotation)
+}
+
 // dialects holds the annotations of other load balancers, by the names in --read-annotations.
 var dialects = map[string]dialect{
 	"metallb": {
@@ -161,7 +175,7 @@ func warningf(format string, args ...any) ipam.Problem {
 // maxIgnored limits the annotations of a Service that get a warning of their own.
 const maxIgnored = 10
 
-// warnings returns a warning for each annotation of another load balancer that has no effect.
+// warnings returns a warning for each annotation of this or another load balancer that has no effect.
 func (o options) warnings(service *corev1.Service, enabled []string) []ipam.Problem {
 	var ignored []string
 	for name, value := range service.Annotations {
@@ -183,12 +197,14 @@ func (o options) warnings(service *corev1.Service, enabled []string) []ipam.Prob
 	return warnings
 }
 
-// whyIgnored returns why an annotation of another load balancer has no effect, or "" for any other
+// whyIgnored returns why an annotation of this or another load balancer has no effect, or "" for any other
 // annotation.
 func (o options) whyIgnored(name, value string, enabled []string) string {
 	owner := dialectOf(name)
 	d := dialects[owner]
 	switch {
+	case isUnknown(name):
+		return "has no effect on a Service, which can have " + strings.Join(ownSettings, ", ")
 	case owner == "" || value == "" || hasAnyPrefix(name, d.harmless):
 		return ""
 	case name == kubeVIPIgnore: // This controller handles the Service, so the annotation only excludes kube-vip.

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 func TestAnnotationsOfOtherLoadBalancers(t *testing.T) {
@@ -52,6 +53,25 @@ func TestAnnotationsOfOtherLoadBalancers(t *testing.T) {
 				t.Errorf("got the warnings %q, want %q", got, tc.warning)
 			}
 		})
+	}
+}
+
+func TestUnknownAnnotationsOfOurOwn(t *testing.T) {
+	for name, unknown := range map[string]bool{
+		"address": true, "scheduler": true, "weight": true, "Range": true,
+		"addresses": false, "range": false, "share": false, "balancing": false, "egress": false, "forwarding-method": false,
+		"assigned-addresses": false, "last-good-balancing": false,
+	} {
+		name = "lvs-operator.io/" + name
+		service := web("web", annotated(name, "x"))
+		trimService(service)
+		_, problems := requestOf(service, Dialects())
+		warned := slices.ContainsFunc(problems, func(p ipam.Problem) bool {
+			return p.Reason == reasonIgnored && p.Severity == ipam.Warning && strings.Contains(p.Message, name+" has no effect")
+		})
+		if warned != unknown {
+			t.Errorf("%s causes the problems %+v", name, problems)
+		}
 	}
 }
 
