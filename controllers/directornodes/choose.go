@@ -78,13 +78,14 @@ func (c choice) nextByCount(nodes []corev1.Node) (label, unlabel *corev1.Node) {
 	regular := slices.DeleteFunc(slices.Clone(working), c.isStandby)
 	eligible := filter(others, func(node *corev1.Node) bool { return c.isEligible(node, len(working) > 0) })
 	addition := cmp.Or(c.additionForRange(regular, eligible), c.addition(regular, eligible))
-	if addition == nil && c.allowsStandby(nodes) {
+	allowsStandby := c.allowsStandby(nodes)
+	if addition == nil && allowsStandby {
 		addition = c.standbyAddition(working, others)
 	}
 	if addition != nil {
 		return addition, nil
 	}
-	if standby := c.surplusStandby(working); standby != nil || len(regular) < c.count {
+	if standby := c.surplusStandby(working, allowsStandby); standby != nil || len(regular) < c.count {
 		return nil, standby
 	}
 	chosen = slices.Concat(regular, filter(chosen, c.isLost))

@@ -48,7 +48,10 @@ func (c choice) standbyAddition(working, others []*corev1.Node) *corev1.Node {
 }
 
 // surplusStandby returns a standby that none of its ranges needs, or nil. working is sorted, best first.
-func (c choice) surplusStandby(working []*corev1.Node) *corev1.Node {
+//
+// A standby that is not allowed leaves as soon as ordinary nodes can take over, even if that ends failover. Beside
+// excluded directors it stays, because it may date from a time when all nodes were excluded, which needs no setting.
+func (c choice) surplusStandby(working []*corev1.Node, allowed bool) *corev1.Node {
 	for _, node := range slices.Backward(filter(working, c.isStandby)) {
 		leaving, hasDirector := c.directors[node.Name]
 		running := hasDirector && !leaving.dead
@@ -56,7 +59,9 @@ func (c choice) surplusStandby(working []*corev1.Node) *corev1.Node {
 			canTakeOver := !running || c.directors[other.Name].succeeds(leaving)
 			return other != node && canTakeOver
 		})
-		if len(successors) > 0 && c.giveFailover(successors, node) {
+		ordinary := slices.DeleteFunc(slices.Clone(successors), isExcluded)
+		unneeded := len(successors) > 0 && c.giveFailover(successors, node)
+		if unneeded || !allowed && c.cover(ordinary, node) {
 			return node
 		}
 	}

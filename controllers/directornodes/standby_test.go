@@ -60,7 +60,11 @@ func TestExcludedStandby(t *testing.T) {
 		"a second worker joins":   {3, true, nodes{ready("a", standby), ready("v"), ready("w", chosen)}, "+v=true -a"},
 		"it joins at the count":   {2, true, nodes{ready("a", standby), ready("v"), ready("w", chosen)}, "+v=true -a"},
 		"a first worker joins":    {3, false, nodes{ready("a", excluded, chosen), ready("b", standby), ready("w")}, "+w=true -b"},
-		"the value is removed":    {3, false, nodes{ready("a", standby), ready("w", chosen)}, ""},
+		"the value is removed":    {3, false, nodes{ready("a", standby), ready("w", chosen)}, "-a"},
+		"the value stays":         {3, true, nodes{ready("a", standby), ready("w", chosen)}, ""},
+		"no value, a user's node": {3, false, nodes{ready("a", excluded, labeled), ready("w", chosen)}, ""},
+		"no value, a far worker":  {3, false, nodes{ready("a", excluded, chosen), ready("b", standby), ready("elsewhere")}, ""},
+		"no value, a lost worker": {3, false, nodes{ready("a", standby), newNode("w", corev1.ConditionUnknown, time.Hour, chosen)}, ""},
 		"a user has labeled one":  {3, true, nodes{ready("a", excluded), ready("w", labeled)}, ""},
 		"a user has opted out":    {3, true, nodes{ready("a", excluded, optedOut), ready("w", chosen)}, ""},
 		"another network":         {3, true, nodes{ready("elsewhere", excluded), ready("w", chosen)}, ""},
@@ -82,6 +86,7 @@ func TestStandbyStaysUntilTwoOthersHaveItsConnections(t *testing.T) {
 	warm, cold := directorState{ready: true, syncing: true, synced: true}, directorState{ready: true, syncing: true}
 	for second, want := range map[directorState]string{cold: "", warm: "-a"} {
 		c := choose(3)
+		c.excludedStandby = true
 		c.directors = map[string]directorState{"a": warm, "v": second, "w": warm}
 		nodes := []corev1.Node{
 			newNode("a", corev1.ConditionTrue, time.Hour, standby),
@@ -90,6 +95,24 @@ func TestStandbyStaysUntilTwoOthersHaveItsConnections(t *testing.T) {
 		}
 		if got := settle(t, c, nodes); got != want {
 			t.Errorf("beside %+v, the steps are %q, want %q", second, got, want)
+		}
+	}
+}
+
+// The standby may be the active director when the value is removed.
+func TestUnwantedStandbyStaysUntilTheWorkerCanTakeOver(t *testing.T) {
+	warm := directorState{ready: true, syncing: true, synced: true}
+	for worker, want := range map[directorState]string{
+		{}:                           "",
+		{ready: true, syncing: true}: "",
+		{ready: true, syncing: true, synced: true, dead: true}: "",
+		warm: "-a",
+	} {
+		c := choose(3)
+		c.directors = map[string]directorState{"a": warm, "w": worker}
+		nodes := []corev1.Node{newNode("a", corev1.ConditionTrue, time.Hour, standby), newNode("w", corev1.ConditionTrue, time.Hour, chosen)}
+		if got := settle(t, c, nodes); got != want {
+			t.Errorf("beside %+v, the steps are %q, want %q", worker, got, want)
 		}
 	}
 }
