@@ -71,7 +71,8 @@ func testCommand(ctx context.Context, args []string, stdout, stderr io.Writer) i
 	f.Usage = func() {}
 	f.StringVar(&self.Namespace, "namespace", "", "namespace of the pod that runs this command")
 	f.StringVar(&self.Name, "pod", "", "name of that pod; it owns the objects that the test creates")
-	f.StringVar((*string)(&test.DefaultMethod), "services-forwarding-method", "", "the manager's flag of this name; with ClusterProxy, kube-proxy is tested")
+	f.StringVar((*string)(&test.DefaultMethod), "services-forwarding-method", "",
+		"the manager's flag of this name; with ClusterProxy, kube-proxy is tested")
 	timeout := f.Duration("timeout", 4*time.Minute, "time limit for the test")
 	config := f.String("kubeconfig", "", "kubeconfig file (default: the pod's service account)")
 	switch err := f.Parse(args); {

@@ -61,7 +61,8 @@ func (c choice) surplusStandby(working []*corev1.Node, allowed bool) *corev1.Nod
 		})
 		ordinary := slices.DeleteFunc(slices.Clone(successors), isExcluded)
 		unneeded := len(successors) > 0 && c.giveFailover(successors, node)
-		if unneeded || !allowed && c.cover(ordinary, node) {
+		unwanted := !allowed && c.cover(ordinary, node)
+		if unneeded || unwanted {
 			return node
 		}
 	}

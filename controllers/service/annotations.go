@@ -51,7 +51,8 @@ var (
 
 // isUnknown reports whether an annotation has our prefix, but no meaning on a Service.
 func isUnknown(annotation string) bool {
-	return hasAnyPrefix(annotation, ownDialect.prefixes) && !slices.Contains(ownSettings, annotation) && !slices.Contains(ownRecords, annotation)
+	known := slices.Contains(ownSettings, annotation) || slices.Contains(ownRecords, annotation)
+	return !known && hasAnyPrefix(annotation, ownDialect.prefixes)
 }
 
 // dialects holds the annotations of other load balancers, by the names in --read-annotations.

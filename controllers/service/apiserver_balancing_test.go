@@ -165,9 +165,9 @@ func (c testCluster) director(status string) *v1alpha1.Director {
 }
 
 // runManager runs a manager until the returned function is called.
-func (c testCluster) runManager() (stop func()) {
+func (c testCluster) runManager(configure ...func(*Controller)) (stop func()) {
 	ctx, cancel := context.WithCancel(c.t.Context())
-	mgr, ended := newManager(c.t, c.Server), make(chan error, 1)
+	mgr, ended := newManager(c.t, c.Server, configure...), make(chan error, 1)
 	go func() { ended <- mgr.Start(ctx) }()
 	return func() {
 		cancel()

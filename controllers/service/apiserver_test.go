@@ -117,7 +117,7 @@ func describeWaiting(t *testing.T, api client.Client, users map[string]string) s
 }
 
 // newManager returns a manager without leader election.
-func newManager(t *testing.T, s *apiserver.Server) manager.Manager {
+func newManager(t *testing.T, s *apiserver.Server, configure ...func(*Controller)) manager.Manager {
 	t.Helper()
 	rights := rest.CopyConfig(s.Config)
 	rights.QPS = -1
@@ -134,6 +134,9 @@ func newManager(t *testing.T, s *apiserver.Server) manager.Manager {
 	c := &Controller{
 		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), WithoutClass: true, Events: mgr.GetEventRecorder("lvs-manager"), Now: time.Now,
 		Nodes: snapshot.NewNodeStore(),
+	}
+	for _, change := range configure {
+		change(c)
 	}
 	if err := c.SetupWithManager(mgr); err != nil {
 		t.Fatal(err)

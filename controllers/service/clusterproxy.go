@@ -88,7 +88,8 @@ func (view *serviceView) whyDirectors(addr netip.Addr) string {
 
 // delegates reports whether all connections to an address are left to the cluster's service proxy.
 func (view *serviceView) delegates(addr netip.Addr) bool {
-	return view.proxyReason != "" || view.proxiesByDefault() && view.whyDirectors(addr) == ""
+	byDefault := view.proxiesByDefault() && view.whyDirectors(addr) == ""
+	return byDefault || view.proxyReason != ""
 }
 
 // forwardingNotes explains, for the Service's condition, who forwards the addresses if that is not simply the directors.

@@ -173,7 +173,9 @@ type serviceView struct {
 
 // read reads a Service, and the VirtualServers in its namespace that match filter.
 func (c *Controller) read(ctx context.Context, reader client.Reader, name types.NamespacedName, filter client.ListOption) (*serviceView, error) {
-	view := &serviceView{name: name, servers: map[netip.Addr]*v1alpha1.VirtualServer{}, internalClients: c.InternalClients, defaultMethod: c.DefaultMethod}
+	view := &serviceView{
+		name: name, servers: map[netip.Addr]*v1alpha1.VirtualServer{}, internalClients: c.InternalClients, defaultMethod: c.DefaultMethod,
+	}
 	var service corev1.Service
 	err := reader.Get(ctx, name, &service)
 	if client.IgnoreNotFound(err) != nil {

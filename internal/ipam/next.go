@@ -184,7 +184,8 @@ func (a Allocator) fitting(s *Service, family Family, has []netip.Addr) netip.Ad
 		case pinned:
 			return !s.requests(addr)
 		default:
-			return a.avoids(s, addr) || a.mustLeave(s, addr) || current.Range != s.Range && !a.mayKeep(s, addr)
+			wantsOtherRange := current.Range != s.Range && !a.mayKeep(s, addr)
+			return wantsOtherRange || a.avoids(s, addr) || a.mustLeave(s, addr)
 		}
 	})
 	if len(fits) == 0 {

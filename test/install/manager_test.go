@@ -16,6 +16,7 @@ import (
 func TestManagerValues(t *testing.T) {
 	rendered := chart(t, "--set", "services.enabled=true,manager.replicas=3,manager.metricsPort=1001,manager.healthPort=1002",
 		"--set", "services.extraClasses={metallb.io/metallb,kube-vip.io/kube-vip-class}",
+		"--set", "services.forwardingMethod=ClusterProxy,services.followRanges=true",
 		"--set-json", `manager.nodeSelector={"kubernetes.io/os":null,"role":"infra"}`,
 		"--set-json", `manager.tolerations=[{"key":"infra","operator":"Exists"}]`,
 		"--set-json", `manager.affinity={"podAntiAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":[{"topologyKey":"zone"}]}}`,
@@ -36,6 +37,7 @@ func TestManagerValues(t *testing.T) {
 	for _, argument := range []string{
 		"--metrics-bind-address=[$(HOST_IP)]:1001", "--health-bind-address=127.0.0.1:1002",
 		"--extra-classes=metallb.io/metallb,kube-vip.io/kube-vip-class",
+		"--services-forwarding-method=ClusterProxy", "--services-follow-ranges",
 	} {
 		if !slices.Contains(manager.Args, argument) {
 			t.Errorf("arguments %q lack %s", manager.Args, argument)
