@@ -15,16 +15,19 @@ var checkHelp = `Check the Kubernetes version, the nodes, Pod Security, other lo
 Cilium and the operator's ports. The command changes nothing, and cannot see
 kernel modules or host firewalls; directors report those after the installation.
 
+After the installation, the command fails if a pod of the operator cannot get its image or
+is in a crash loop, or if a component has had no ready pod for five minutes.
+
 For a control plane VIP, the command also warns of a deadlock after a power failure, and
 of names that the API server's certificate lacks. For running directors, it warns of a missing
 standby, of a pod whose host port can take a VIP's port, and of an IPVS hash table that is
 too small. It also names what Talos needs, and the obstacles on OpenShift.
 
-After the installation, lines with the status "advice" name the settings of the production
+Lines with the status "advice" name the settings of the production
 checklist that the cluster lacks. They do not affect the exit status. The checklist is
 ` + manual.Cite("docs/guides/production.md") + `.
 
-Exit status: 0 nothing prevents the installation; 1 something does; 2 unknown.`
+Exit status: 0 no check failed; 1 the operator cannot be installed or does not run; 2 unknown.`
 
 type checkOptions struct {
 	ranges       []string

@@ -23,6 +23,9 @@ func wantAllOK(t *testing.T, forbidden string) {
 		node = `{"metadata":{"name":%q},"status":{"conditions":[{"type":"Ready","status":"True"}],
 			"nodeInfo":{"osImage":"Talos (v1.15.0)","kernelVersion":"6.12.0","operatingSystem":"linux"}}}`
 		director  = `{"metadata":{"name":%q},"spec":{"directorPoolName":"default"},"status":{"kubeProxyMode":"nftables"}}`
+		metadata  = `"metadata":{"name":"agent","labels":{"app.kubernetes.io/component":"realserver"}}`
+		agents    = `{` + metadata + `,"status":{"desiredNumberScheduled":1,"numberReady":1}}`
+		agent     = `{` + metadata + `,"status":{"conditions":[{"type":"Ready","status":"True"}]}}`
 		delegated = `{"metadata":{"namespace":"shop","name":"web"},"spec":{"directorPoolName":"default","serviceName":"web",
 			"internalClients":"ClusterProxy","addresses":["192.0.2.1"],"ports":[{"port":80}]}}`
 	)
@@ -30,7 +33,7 @@ func wantAllOK(t *testing.T, forbidden string) {
 	bodies := map[string]string{
 		"version":  `{"gitVersion":"v1.34.0"}`,
 		"nodes":    listJSON("v1", "Node", two(node)),
-		"services": listJSON("v1", "Service", ""), "daemonsets": listJSON("apps/v1", "DaemonSet", ""), "pods": listJSON("v1", "Pod", ""),
+		"services": listJSON("v1", "Service", ""), "daemonsets": listJSON("apps/v1", "DaemonSet", agents), "pods": listJSON("v1", "Pod", agent),
 		"directorpools":  listJSON(own, "DirectorPool", `{"metadata":{"name":"default"}}`),
 		"directors":      listJSON(own, "Director", two(director)),
 		"virtualservers": listJSON(own, "VirtualServer", delegated),
@@ -65,6 +68,8 @@ func wantAllOK(t *testing.T, forbidden string) {
 func TestCheckIsOKWithoutOptionalPermissions(t *testing.T) {
 	for name, forbidden := range map[string]string{
 		"an administrator": "", "no pods": "/api/v1/pods", "no pools": "/apis/lvs-operator.io/v1alpha1/directorpools",
+		"no pods of the operator": "/api/v1/namespaces/lvs-operator-system/pods",
+		"no deployments":          "/apis/apps/v1/namespaces/lvs-operator-system/deployments",
 	} {
 		t.Run(name, func(t *testing.T) { wantAllOK(t, forbidden) })
 	}

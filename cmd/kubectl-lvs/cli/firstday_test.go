@@ -107,3 +107,18 @@ func TestCheckNamesAHostPortWithAVIPsPort(t *testing.T) {
 		t.Errorf("the missing permission is not named:\n%s", output)
 	}
 }
+
+func TestCheckFailsForAWrongImageWithoutAPool(t *testing.T) {
+	const metadata = `"metadata": {"name": "manager", "labels": {"app.kubernetes.io/component": "manager"}}`
+	bodies := map[string]string{
+		"version":       `{"gitVersion": "v1.34.0"}`,
+		"directorpools": list(ownAPI, "DirectorPool", ""),
+		"deployments":   list("apps/v1", "Deployment", "{"+metadata+"}"),
+		"pods": list("v1", "Pod", "{"+metadata+`, "status": {"containerStatuses": [
+			{"image": "example.com/lvs:typo", "state": {"waiting": {"reason": "ImagePullBackOff"}}}]}}`),
+	}
+	status, output := runAgainst(t, bodies, "check")
+	if status != 1 || !strings.Contains(output, "example.com/lvs:typo") || !strings.Contains(output, "no VIP is announced") {
+		t.Errorf("got the status %d, want 1, the image and the missing pool:\n%s", status, output)
+	}
+}

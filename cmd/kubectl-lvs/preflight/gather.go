@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/x509"
 	"net/netip"
+	"time"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
@@ -38,6 +39,9 @@ type Facts struct {
 	// CalicoBPF is true if Calico uses its eBPF data plane.
 	CalicoBPF    Fact[bool]
 	ControlPlane ControlPlane
+	Components   Components
+	// Now is when the facts were read.
+	Now time.Time
 	// Pools is empty before the installation.
 	Pools v1alpha1.DirectorPoolList
 	// PoolsGap affects only the advice, not the checks.
@@ -72,7 +76,7 @@ type ControlPlane struct {
 // Gather reads the facts. It returns an error only if the API server does not respond.
 // planned is the control plane VIP, or the zero Addr to use the installed one.
 func Gather(ctx context.Context, c *cluster.Client, planned netip.Addr) (f *Facts, err error) {
-	f = &Facts{Operator: c.Operator}
+	f = &Facts{Operator: c.Operator, Now: time.Now()}
 	if f.Version, err = c.ServerVersion(ctx); err != nil {
 		return nil, err
 	}
@@ -95,6 +99,7 @@ func Gather(ctx context.Context, c *cluster.Client, planned netip.Addr) (f *Fact
 		f.gatherDirectors(ctx, c)
 		f.gatherHostPorts(ctx, c)
 	}
+	f.Components = gatherComponents(ctx, c)
 	f.gatherInstallers(ctx, c)
 	f.ControlPlane = gatherControlPlane(ctx, c, planned)
 	return f, nil

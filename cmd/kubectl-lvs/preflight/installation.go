@@ -8,7 +8,6 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
@@ -24,16 +23,17 @@ type Installation struct {
 	Gaps                                 []string
 }
 
-// GatherInstallation returns an empty Installation if the facts show no DirectorPool.
+// GatherInstallation reads nothing if the facts show no DirectorPool.
 func GatherInstallation(ctx context.Context, c *cluster.Client, f *Facts) *Installation {
-	in := &Installation{Gaps: cluster.MergeGaps(nil, f.HostPorts.Gap)}
+	in := &Installation{
+		Pods: f.Components.Pods.Value,
+		Gaps: cluster.MergeGaps(nil, f.HostPorts.Gap, f.Components.Pods.Gap, f.Components.WorkloadsGap),
+	}
 	note := func(err error, action string) { in.Gaps = cluster.MergeGaps(in.Gaps, cluster.Gap(err, action)) }
 	if len(f.Pools.Items) == 0 {
-		in.Gaps = cluster.MergeGaps(nil, f.PoolsGap)
+		in.Gaps = cluster.MergeGaps(in.Gaps, f.PoolsGap)
 		return in
 	}
-	own := client.MatchingLabels{"app.kubernetes.io/name": "lvs-operator"}
-	note(c.List(ctx, &in.Pods, client.InNamespace(c.Operator), own), "list pods in namespace "+c.Operator)
 	note(c.List(ctx, &in.VirtualServers), "list virtualservers.lvs-operator.io in all namespaces")
 	note(c.List(ctx, &in.NetworkPolicies), "list networkpolicies in all namespaces")
 	lacks := func(resource string) bool {

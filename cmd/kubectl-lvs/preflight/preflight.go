@@ -1,5 +1,6 @@
 // Package preflight implements kubectl lvs check. Gather reads the cluster, and Evaluate finds what
-// is in the way of an installation. Advise compares a running one with the production checklist.
+// is in the way of an installation, or keeps its pods from running. Advise compares a running one
+// with the production checklist.
 package preflight
 
 import (
@@ -80,7 +81,7 @@ func Evaluate(f *Facts, ranges iprange.Ranges) (results []Result) {
 		run("IPVS hash table", "", f.connectionTables)
 	}
 	limits := capacity(f.Capacities, len(f.Nodes.Value.Items))
-	return slices.Concat(results, f.distributions(), f.standbys(), f.capturedPorts(),
+	return slices.Concat(results, f.components(), f.distributions(), f.standbys(), f.capturedPorts(),
 		limits, earlyTakeover(f.Directors), f.aggregates(), f.gracefulRestarts(), f.controlPlane(), f.gitOps())
 }
 
@@ -97,9 +98,13 @@ func (f *Facts) kubernetes() (Status, string) {
 
 func (f *Facts) usableNodes() []corev1.Node {
 	return slices.DeleteFunc(slices.Clone(f.Nodes.Value.Items), func(node corev1.Node) bool {
-		return node.Status.NodeInfo.OperatingSystem == "windows" || !slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
-			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
-		})
+		return node.Status.NodeInfo.OperatingSystem == "windows" || !isNodeReady(&node)
+	})
+}
+
+func isNodeReady(node *corev1.Node) bool {
+	return slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
+		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
 	})
 }
 
