@@ -47,7 +47,8 @@ type State struct {
 	// Racks has the value of the pool's rackLabel for each director whose Node is readable.
 	Racks map[string]string
 	// Pods are the operator's own.
-	Pods []corev1.Pod
+	Pods      []corev1.Pod
+	Installer Installer
 	// AllNamespaces, SeesDirectors, SeesPools and SeesPods mean that VirtualServers, Directors, Pools and Pods are complete.
 	AllNamespaces, SeesDirectors, SeesPools, SeesPods bool
 	Gaps                                              []string
@@ -70,6 +71,7 @@ func (c *Client) State(ctx context.Context, namespaces ...string) (*State, error
 	wg.Go(func() { nodesGap = Gap(c.List(ctx, &nodes), "list realservernodes.lvs-operator.io") })
 	wg.Go(func() { poolsGap = Gap(c.List(ctx, &pools), "list directorpools.lvs-operator.io") })
 	wg.Go(func() { s.Pods, podGap = c.operatorPods(ctx) })
+	wg.Go(func() { s.Installer = c.installer(ctx) })
 	for _, namespace := range namespaces {
 		s.AllNamespaces = namespace == ""
 		if err = c.List(ctx, &servers, client.InNamespace(namespace)); !apierrors.IsForbidden(err) {

@@ -113,24 +113,15 @@ func TestServiceThatNoManagerHandles(t *testing.T) {
 		manager.Spec.Template.Labels = labels
 		s.objects = append(s.objects, manager)
 	}
-	runs := func(args ...string) change {
-		return func(s *site) {
-			s.state.Pods = append(s.state.Pods, corev1.Pod{
-				ObjectMeta: metav1.ObjectMeta{Labels: labels},
-				Spec:       corev1.PodSpec{Containers: []corev1.Container{{Args: args}}},
-				Status:     corev1.PodStatus{Phase: corev1.PodRunning},
-			})
-		}
-	}
 	hidden := func(s *site) { s.state.SeesPods = false }
 	class := func(s *site) { s.service.Spec.LoadBalancerClass = new("example.com/lb") }
 	wantResults(t, []siteCase{
 		{"not installed", []change{pendingService}, "NoManager", "--set range="},
 		{"without a pod", []change{pendingService, installed}, "NoManager", "describe replicasets,pods"},
 		{"hidden", []change{pendingService, hidden}, "NotHandled", "Check first that the manager runs"},
-		{"without the setting", []change{pendingService, runs()}, "NotHandled", "--set services.withoutClass=true"},
-		{"with the setting", []change{pendingService, runs("--services-without-class")}, "NotHandled", "read its log"},
-		{"without the class", []change{pendingService, class, runs("--extra-classes=a")}, "NotHandled", "extraClasses={example.com/lb,a}"},
-		{"with the class", []change{pendingService, class, runs("--extra-classes=a,example.com/lb")}, "NotHandled", "read its log"},
+		{"without the setting", []change{pendingService, managerRuns()}, "NotHandled", "--set services.withoutClass=true"},
+		{"with the setting", []change{pendingService, managerRuns("--services-without-class")}, "NotHandled", "read its log"},
+		{"without the class", []change{pendingService, class, managerRuns("--extra-classes=a")}, "NotHandled", "extraClasses={example.com/lb,a}"},
+		{"with the class", []change{pendingService, class, managerRuns("--extra-classes=a,example.com/lb")}, "NotHandled", "read its log"},
 	})
 }

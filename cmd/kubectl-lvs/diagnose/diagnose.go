@@ -7,7 +7,7 @@
 // and hosts.go NAT and TUN. ports.go explains mistaken ports. policy.go and racks.go add BGP's settings.
 // egress.go follows the connections that pods open, and reversepath.go reports IPv6 filters.
 // hostports.go reports pods that take a VIP's port. chart.go and talos.go adapt the remedies to the chart's
-// objects and to Talos. Live data takes precedence over a status, which can be stale.
+// objects and to Talos, and clusterproxy.go offers kube-proxy. Live data takes precedence over a status, which can be stale.
 package diagnose
 
 import (
@@ -187,7 +187,7 @@ func (e *evidence) follow() Path {
 		if omitted[step.name] {
 			continue
 		}
-		f := step.evaluate()
+		f := e.withProxyForNetworkFault(step.evaluate())
 		if f.status == Failed && slices.Contains([]string{"firewall", "last hop", "return path"}, step.name) {
 			f = f.with(e.possibleFilters()...)
 		}

@@ -53,7 +53,7 @@ func (e *evidence) droppedByNetwork() finding {
 			"kubectl get directors.lvs-operator.io -o custom-columns=NODE:.metadata.name,INTERFACE:.status.interface,MAC:.status.mac")
 	}
 	// With the policy Local, kube-proxy would use only the pods on the active director.
-	return f.fix(sectionNetwork, allow+". If you cannot, use ClusterProxy, with which pods do not see clients' addresses",
+	return f.fix(sectionNetwork, allow+". This command switches only this Service to ClusterProxy",
 		`kubectl -n %s patch service %s --type=merge -p '{"metadata":{"annotations":{%q:%q}},"spec":{"externalTrafficPolicy":"Cluster"}}'`,
 		e.vs.Namespace, e.vs.Spec.ServiceName, v1alpha1.AnnotationForwardingMethod, v1alpha1.ForwardingMethodClusterProxy)
 }

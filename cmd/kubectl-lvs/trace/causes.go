@@ -3,6 +3,7 @@ package trace
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -47,6 +48,12 @@ func (p *Problem) next(remedy, command string, args ...any) *Problem {
 	p.Remedy = remedy
 	p.Command = fmt.Sprintf(command, args...)
 	return p
+}
+
+// isAvoidedByProxy reports whether the problem points to a tunnel, an anti-spoofing filter or the return path.
+func (p *Problem) isAvoidedByProxy() bool {
+	causes := []string{diagnose.CauseDroppedByNetwork, v1alpha1.ReasonAnswersLost, CauseAsymmetricRoute}
+	return slices.Contains(causes, p.Cause) || slices.Contains(p.LikelyCauses, filtersVIP)
 }
 
 func (p *Problem) nextNeighbor(e *evidence) *Problem {

@@ -44,6 +44,9 @@ func decide(e *evidence) Report {
 	report.Status = shown.status
 	report.Hops = shown.hops
 	report.Problem = shown.problem
+	if shown.problem != nil && shown.problem.isAvoidedByProxy() {
+		shown.problem.Offer(e.proxyRemedy)
+	}
 	report.Summary = summarize(e, shown, counts)
 	return report
 }

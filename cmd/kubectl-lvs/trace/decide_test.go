@@ -183,3 +183,17 @@ func TestDiagnosisExplainsADirectorThatDoesNotForward(t *testing.T) {
 		}
 	}
 }
+
+func TestNetworkFaultsOfferTheProxy(t *testing.T) {
+	const offer = "Use kube-proxy"
+	ofService := func(e *evidence) { e.proxyRemedy = offer }
+	for packets, want := range map[string]bool{
+		sent: true, tunneled: true, answered: true, replied: true, answered + "worker <SYN-ACK out eth1;": true, toOutside: true,
+		arrived: false, onNode: false,
+	} {
+		report := decide(row("", packets, "", "", timedOut, ofService).evidence())
+		if got := strings.HasPrefix(report.Problem.Remedy, offer+". Otherwise, "); got != want {
+			t.Errorf("%s: got the remedy %q, want the offer: %t", packets, report.Problem.Remedy, want)
+		}
+	}
+}
