@@ -15,9 +15,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
-// keepInValues ends a remedy whose command uses --set.
-const keepInValues = ". If you keep a values file, add the setting there too"
-
 func (e *evidence) allocated() finding {
 	return found(OK, "VirtualServer %s/%s has the address and the port", e.vs.Namespace, e.vs.Name)
 }
@@ -96,26 +93,32 @@ func unhandled(state *cluster.State, service *corev1.Service) finding {
 		return failure(CauseNotLoadBalancer, "the Service has the type %s, and no VirtualServer refers to it", service.Spec.Type).
 			fix(sectionNoAddress, "Change its type", `kubectl -n %s patch service %s -p '{"spec":{"type":"LoadBalancer"}}'`, service.Namespace, service.Name)
 	case state.SeesPods && state.Pod(cluster.Manager, "") == nil:
-		return failure(CauseNoManager, "the manager, which assigns addresses, is not running").
-			fix(sectionNoAddress, "If it is not installed, give the chart a range"+keepInValues, "%s --set range=FIRST-LAST", helmUpgrade(state))
+		f := failure(CauseNoManager, "the manager, which assigns addresses, is not running")
+		if state.Installer == cluster.Manifests {
+			return f.fix(sectionNoAddress, "If it is not installed, add config/manager to your kustomization, and apply that",
+				"kubectl apply -k DIRECTORY")
+		}
+		return setValue(state, f, "If it is not installed, give the chart a range", "range=FIRST-LAST")
 	case conditionOf(service.Status.Conditions, v1alpha1.ConditionAddressReady).Status != "", class != nil && *class == v1alpha1.LoadBalancerClass:
 		return found(Unknown, "the manager has not created the Service's VirtualServer yet")
 	default:
-		return ignoredByManager(state, class)
+		return ignoredByManager(state, service)
 	}
 }
 
-// ignoredByManager advises the setting that selects a Service of the class, unless the manager has it already.
-func ignoredByManager(state *cluster.State, class *string) finding {
-	manager := state.Pod(cluster.Manager, "")
+// ignoredByManager advises the setting that selects a Service of its class, unless the manager has it already.
+func ignoredByManager(state *cluster.State, service *corev1.Service) finding {
+	manager, class := state.Pod(cluster.Manager, ""), service.Spec.LoadBalancerClass
 	withoutClass, classes := selectedServices(manager)
 	f := failure(CauseNotHandled, "the manager has not handled the Service, which has no loadBalancerClass")
 	services, setting, isSelected := "such Services", "services.withoutClass=true", withoutClass
+	flag := "--services-without-class"
 	if class != nil {
 		f = failure(CauseNotHandled, "the manager has not handled the Service, whose loadBalancerClass is %s", *class)
 		services, isSelected = "that class", slices.Contains(classes, *class)
 		// --set replaces the whole list.
-		setting = "'services.extraClasses={" + strings.Join(append([]string{*class}, classes...), ",") + "}'"
+		list := strings.Join(append([]string{*class}, classes...), ",")
+		setting, flag = "'services.extraClasses={"+list+"}'", "--extra-classes="+list
 	}
 	remedy := "Have it handle "
 	switch {
@@ -125,7 +128,19 @@ func ignoredByManager(state *cluster.State, class *string) finding {
 		return f.fix(sectionNoAddress, "It is configured for "+services+", so read its log",
 			"kubectl -n %s logs -l app.kubernetes.io/component=manager --prefix --tail=50", state.Operator)
 	}
-	return f.fix(sectionNoAddress, remedy+services+keepInValues, "%s --set %s", helmUpgrade(state), setting)
+	remedy += services
+	if len(service.Status.LoadBalancer.Ingress) > 0 {
+		remedy = "Another load balancer has given the Service an address, so change nothing unless you want to replace that one. " + remedy
+	}
+	switch state.Installer {
+	case cluster.Manifests:
+		return f.fix(sectionNoAddress, remedy+": add the flag "+flag+" to the manager in your manifests, and apply them. This is its Deployment",
+			"kubectl -n %s get deployments -l app.kubernetes.io/component=manager", state.Operator)
+	case cluster.UnknownInstaller:
+		return setValue(state, f, remedy+", which is its flag "+flag, setting)
+	default:
+		return setValue(state, f, remedy, setting)
+	}
 }
 
 // selectedServices reads the flags that the chart gives the manager. The pod may be nil.

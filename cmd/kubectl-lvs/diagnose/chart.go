@@ -10,6 +10,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/manual"
 )
 
 // An edit of one of the chart's objects makes the next upgrade fail with a conflict, or lasts only until then. Remedies
@@ -35,10 +36,34 @@ func helmUpgrade(state *cluster.State) string {
 	return fmt.Sprintf("helm upgrade %s CHART --namespace %s --reset-then-reuse-values", release, state.Operator)
 }
 
+// applyValues completes a finding whose remedy changes chart values. arguments are those for helm upgrade.
+func applyValues(state *cluster.State, f finding, section, remedy, arguments string) finding {
+	if state.Installer == cluster.RenderedChart {
+		return f.fix(section, remedy+". The chart is not a Helm release, so render and apply it again, or let your GitOps tool do so. "+
+			"This command shows the result", "kubectl -n %s get pods,directorpools.lvs-operator.io", state.Operator)
+	}
+	return f.fix(section, remedy, "%s %s", helmUpgrade(state), arguments)
+}
+
+// setValue completes a finding with one chart value, in the form NAME=VALUE.
+func setValue(state *cluster.State, f finding, remedy, value string) finding {
+	switch state.Installer {
+	case cluster.RenderedChart:
+		remedy += " with the value " + value
+	case cluster.UnknownInstaller:
+		remedy += ". If you installed with Helm, run this command, and add the setting to your values file too"
+	default:
+		remedy += ". If you keep a values file, add the setting there too"
+	}
+	return applyValues(state, f, sectionNoAddress, remedy, "--set "+value)
+}
+
 // changeValues completes a finding with a change of the values file. With --set, the next upgrade from that file would undo it.
 func changeValues(state *cluster.State, f finding, section, remedy string) finding {
-	return f.with("a list in the file replaces the whole list, so keep the entries that helm get values shows").
-		fix(section, remedy+" in your values file, and upgrade", "%s --values FILE", helmUpgrade(state))
+	if state.Installer != cluster.RenderedChart {
+		f = f.with("a list in the file replaces the whole list, so keep the entries that helm get values shows")
+	}
+	return applyValues(state, f, section, remedy+" in your values file, and upgrade", "--values FILE")
 }
 
 // poolChange is a remedy that changes a DirectorPool.
@@ -59,10 +84,15 @@ func changePool(state *cluster.State, f finding, name string, change poolChange)
 	value := "the chart value " + cmp.Or(change.value, "pool."+change.field)
 	inSpec := change.action + " spec." + change.field
 	resource := strings.TrimSpace("directorpools.lvs-operator.io " + name)
+	lacksChart := state.Installer == cluster.Manifests && fromChart == 0
+	mayBeFromChart := !state.SeesPools || fromChart > 0
 	switch {
+	case lacksChart && state.SeesPools && len(pools) == 0:
+		return f.fix(change.section, "Create a DirectorPool as in "+manual.Cite("docs/guides/install.md#install-with-kustomize"),
+			"kubectl apply -f FILE")
 	case state.SeesPools && fromChart == len(pools):
 		return changeValues(state, f, change.section, change.action+" "+value)
-	case !state.SeesPools || fromChart > 0:
+	case !lacksChart && mayBeFromChart:
 		return f.fix(change.section, inSpec+". If this command shows a chart for the pool, change "+value+" instead",
 			"kubectl get %s --label-columns=%s", resource, chartLabel)
 	case change.patch != "":

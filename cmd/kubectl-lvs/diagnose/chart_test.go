@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -8,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
@@ -113,6 +115,7 @@ func TestServiceThatNoManagerHandles(t *testing.T) {
 		manager.Spec.Template.Labels = labels
 		s.objects = append(s.objects, manager)
 	}
+	hasAddress := func(s *site) { s.service.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.7"}} }
 	hidden := func(s *site) { s.state.SeesPods = false }
 	class := func(s *site) { s.service.Spec.LoadBalancerClass = new("example.com/lb") }
 	wantResults(t, []siteCase{
@@ -120,8 +123,33 @@ func TestServiceThatNoManagerHandles(t *testing.T) {
 		{"without a pod", []change{pendingService, installed}, "NoManager", "describe replicasets,pods"},
 		{"hidden", []change{pendingService, hidden}, "NotHandled", "Check first that the manager runs"},
 		{"without the setting", []change{pendingService, managerRuns()}, "NotHandled", "--set services.withoutClass=true"},
+		{"of another load balancer", []change{pendingService, hasAddress, managerRuns()}, "NotHandled", "change nothing unless"},
 		{"with the setting", []change{pendingService, managerRuns("--services-without-class")}, "NotHandled", "read its log"},
 		{"without the class", []change{pendingService, class, managerRuns("--extra-classes=a")}, "NotHandled", "extraClasses={example.com/lb,a}"},
 		{"with the class", []change{pendingService, class, managerRuns("--extra-classes=a,example.com/lb")}, "NotHandled", "read its log"},
 	})
+}
+
+func TestNoHelmCommandWithoutARelease(t *testing.T) {
+	class := func(s *site) { s.service.Spec.LoadBalancerClass = new("example.com/lb") }
+	noPool := func(s *site) { s.state.SeesPools = true }
+	for name, tc := range map[string]struct {
+		installer cluster.Installer
+		changes   []change
+		mentions  string
+	}{
+		"no manager":         {cluster.Manifests, []change{pendingService}, "config/manager"},
+		"no class":           {cluster.Manifests, []change{pendingService, managerRuns()}, "--services-without-class"},
+		"another class":      {cluster.Manifests, []change{pendingService, class, managerRuns("--extra-classes=a")}, "--extra-classes=example.com/lb,a"},
+		"no pool":            {cluster.Manifests, []change{exhausted, noPool}, "Create a DirectorPool"},
+		"a hidden pool":      {cluster.Manifests, []change{exhausted}, "kubectl edit directorpools"},
+		"rendered, no class": {cluster.RenderedChart, []change{pendingService, managerRuns()}, "services.withoutClass=true"},
+		"rendered, its pool": {cluster.RenderedChart, []change{exhausted, inPool(chartLabels)}, "range or pool.allow"},
+	} {
+		_, text := diagnoseSite(t, append(tc.changes, installedBy(tc.installer)))
+		namesChart := tc.installer == cluster.Manifests && strings.Contains(text, "chart")
+		if !strings.Contains(text, tc.mentions) || strings.Contains(text, "helm ") || namesChart {
+			t.Errorf("%s: want %q and no advice for Helm: %s", name, tc.mentions, text)
+		}
+	}
 }
