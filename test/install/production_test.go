@@ -29,11 +29,11 @@ func TestProductionValues(t *testing.T) {
 		name, values string
 		want         []string
 	}{
-		{"L2", "--values=" + examples + "/production-l2.yaml", []string{"scheduler"}},
+		{"L2", "--values=" + examples + "/production-l2.yaml", nil},
 		{"BGP", "--values=" + examples + "/production-bgp.yaml", nil},
 		{"defaults", "--set=range=192.168.11.240-250", []string{
 			"monitoring.podMonitor", "monitoring.prometheusRule", "services.internalClients",
-			"pool.election.groups", "pool.ipvs.tcpTimeout", "scheduler",
+			"pool.election.groups", "pool.ipvs.tcpTimeout",
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 )
 
 var checkHelp = `Check the Kubernetes version, the nodes, Pod Security, other load balancers, kube-proxy,
-Cilium and the operator's ports. The command changes nothing, and cannot see
-kernel modules or host firewalls; directors report those after the installation.
+Cilium, the operator's ports and the nodes' networks. The command changes nothing, and
+cannot see kernel modules or host firewalls; directors report those after the installation.
 
 After the installation, the command fails if a pod of the operator cannot get its image or
 is in a crash loop, or if a component has had no ready pod for five minutes.

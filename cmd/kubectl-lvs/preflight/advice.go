@@ -38,7 +38,8 @@ type checklistItem struct {
 func Advise(f *Facts, in *Installation) (results []Result) {
 	for _, item := range slices.Concat(componentItems(f, in), poolItems(f, in), workloadItems(in)) {
 		if len(item.lacking) > 0 {
-			results = append(results, Result{Name: item.setting, Status: Advice, Message: summarize(item.lacking) + ": " + item.advice})
+			advice := f.byInstaller(item.advice, item.withoutChart())
+			results = append(results, Result{Name: item.setting, Status: Advice, Message: summarize(item.lacking) + ": " + advice})
 		}
 	}
 	if len(in.Gaps) > 0 {
@@ -47,9 +48,11 @@ func Advise(f *Facts, in *Installation) (results []Result) {
 	return results
 }
 
-func summarize(names []string) string {
-	if len(names) > maxNames {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
+func summarize(names []string) string { return summarizeUpTo(maxNames, names) }
+
+func summarizeUpTo(limit int, names []string) string {
+	if len(names) > limit {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
 	}
 	return strings.Join(names, ", ")
 }
@@ -65,6 +68,8 @@ func componentItems(f *Facts, in *Installation) []checklistItem {
 	isPending := func(s corev1.Service) bool {
 		return s.Spec.Type == corev1.ServiceTypeLoadBalancer && s.Spec.LoadBalancerClass == nil && len(s.Status.LoadBalancer.Ingress) == 0
 	}
+	// Beside another load balancer, the manager would also take over all of its Services.
+	needsAddress := slices.ContainsFunc(f.Services.Value.Items, isPending) && len(f.otherLoadBalancers()) == 0
 	namespace := "namespace " + f.Operator
 	return []checklistItem{
 		{
@@ -87,7 +92,7 @@ func componentItems(f *Facts, in *Installation) []checklistItem {
 		},
 		{
 			"services.withoutClass", "set it to true, or Services without a loadBalancerClass stay pending",
-			when(slices.ContainsFunc(f.Services.Value.Items, isPending) && in.managerLacks("--services-without-class"), "the manager"),
+			when(needsAddress && in.managerLacks("--services-without-class"), "the manager"),
 		},
 		{
 			"services.internalClients", "set it to Auto, so that pods and nodes use kube-proxy where they can; " +
@@ -112,28 +117,14 @@ func underusesKubeProxy(f *Facts, in *Installation) bool {
 	return keepsDirectors && slices.ContainsFunc(in.NetworkPolicies.Items, selectsPeersByLabel)
 }
 
-// hasArgument also finds --flag=value if the value is an argument of its own, as the chart passes Auto.
-func hasArgument(args []string, want string) bool {
-	previous := ""
-	for _, arg := range args {
-		if arg == want || arg == want+"=true" || previous+"="+arg == want {
-			return true
-		}
-		previous = arg
-	}
-	return false
-}
-
 // managerLacks reports whether the manager has pods, and none of them has the argument.
 func (in *Installation) managerLacks(argument string) (runs bool) {
 	for _, pod := range in.Pods.Items {
 		if pod.Labels["app.kubernetes.io/component"] != cluster.Manager {
 			continue
 		}
-		for _, container := range pod.Spec.Containers {
-			if hasArgument(container.Args, argument) {
-				return false
-			}
+		if (cluster.Setting{Flag: argument}).IsIn(&pod.Spec) {
+			return false
 		}
 		runs = true
 	}
@@ -230,27 +221,12 @@ func workloadItems(in *Installation) []checklistItem {
 	}
 	return []checklistItem{
 		{
-			"scheduler", "with mh, the newest connections also survive a director's crash, " +
-				"unless another VirtualServer of a pool without BGP has a connectionLimit",
-			servers(couldUseMaglev),
-		},
-		{
 			"whenAllFail", "if a check selects a database primary, set Stop in the VirtualServer or in its Service's " +
 				"balancing annotation, or replicas can receive writes",
 			servers(mayWriteToReplicas),
 		},
 		{"healthChecks[].target", "add a TCP check with VirtualAddress, or a host without the VIP passes its checks", servers(trustsHostsVIP)},
 	}
-}
-
-// couldUseMaglev omits the VirtualServers whose connections depend on more than the hash, and the API server's VIP, whose
-// scheduler the chart sets.
-func couldUseMaglev(spec *v1alpha1.VirtualServerSpec) bool {
-	isControlPlane := slices.ContainsFunc(spec.HealthChecks, func(c v1alpha1.HealthCheck) bool {
-		return c.Type == v1alpha1.HealthCheckAPIServer
-	})
-	return spec.Scheduler != v1alpha1.SchedulerMaglevHashing && spec.Persistence == nil && spec.Floating == nil &&
-		spec.ForwardingMethod != v1alpha1.ForwardingMethodNAT && spec.ConnectionLimit == nil && !isControlPlane
 }
 
 // mayWriteToReplicas recognizes checked pods on the ports of MySQL, PostgreSQL, Redis and MongoDB. Hosts default to Stop.

@@ -63,7 +63,8 @@ func memoryResult(f fullest) Result {
 	result.Message = fmt.Sprintf("%s has used up to %d of %d MiB", f.node, f.Used>>20, f.Limit>>20)
 	if f.share() > warningShare {
 		result.Status = Warning
-		result.Message += fmt.Sprintf("; set director.resources.limits.memory to %dMi, or all directors may be killed together", 2*f.Limit>>20)
+		result.Message += fmt.Sprintf("; set the director's resources.limits.memory to %dMi, or all directors may be killed together",
+			2*f.Limit>>20)
 	}
 	return result
 }

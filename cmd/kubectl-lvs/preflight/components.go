@@ -156,9 +156,3 @@ func (cs *Components) lastWarning(object *metav1.ObjectMeta) (message string) {
 	}
 	return message
 }
-
-// lacksChart reports whether the operator is known to be installed without the chart, so that values do not apply.
-func (cs *Components) lacksChart() bool {
-	sets := cs.DaemonSets.Items
-	return len(sets) > 0 && !slices.ContainsFunc(sets, func(set appsv1.DaemonSet) bool { return set.Labels["helm.sh/chart"] != "" })
-}

@@ -31,7 +31,7 @@ func (f *Facts) distributions() (results []Result) {
 	if slices.ContainsFunc(nodes, func(node corev1.Node) bool { return node.Labels[openShiftLabel] != "" }) {
 		results = append(results, Result{
 			Name: "OpenShift", Status: Warning,
-			Message: "it is not supported; the chart grants no SecurityContextConstraints, so no pod starts unless you run: " +
+			Message: "it is not supported; the operator has no SecurityContextConstraints, so no pod starts unless you run: " +
 				"oc adm policy add-scc-to-group privileged system:serviceaccounts:" + f.Operator,
 		})
 	}

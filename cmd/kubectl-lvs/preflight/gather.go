@@ -47,9 +47,10 @@ type Facts struct {
 	// PoolsGap affects only the advice, not the checks.
 	PoolsGap string
 	// Tables and Capacities have the running directors that have responded.
-	Tables     []ConnectionTable
-	Capacities map[cluster.Reporter]telemetry.Capacity
-	Directors  []v1alpha1.Director
+	Tables          []ConnectionTable
+	Capacities      map[cluster.Reporter]telemetry.Capacity
+	Directors       []v1alpha1.Director
+	RealServerNodes []v1alpha1.RealServerNode
 	// HostPorts conflict with the ports of VIPs.
 	HostPorts Fact[[]hostport.Conflict]
 	// Installers are the objects with which other tools manage the chart.

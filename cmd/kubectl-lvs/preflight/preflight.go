@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 	"sigs.k8s.io/yaml"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/manual"
 	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
@@ -81,7 +82,7 @@ func Evaluate(f *Facts, ranges iprange.Ranges) (results []Result) {
 		run("IPVS hash table", "", f.connectionTables)
 	}
 	limits := capacity(f.Capacities, len(f.Nodes.Value.Items))
-	return slices.Concat(results, f.components(), f.distributions(), f.standbys(), f.capturedPorts(),
+	return slices.Concat(results, f.components(), f.remoteNodes(ranges), f.distributions(), f.standbys(), f.capturedPorts(),
 		limits, earlyTakeover(f.Directors), f.aggregates(), f.gracefulRestarts(), f.controlPlane(), f.gitOps())
 }
 
@@ -145,10 +146,21 @@ func (f *Facts) podSecurity() (Status, string) {
 }
 
 func (f *Facts) loadBalancers() (Status, string) {
-	const byClass = "remove it, or set services.withoutClass=false and use other addresses"
-	var found []string
+	if found := f.otherLoadBalancers(); len(found) > 0 {
+		return Warning, strings.Join(found, "; ")
+	}
+	return OK, "no DaemonSet runs another known load balancer"
+}
+
+// otherLoadBalancers returns a sentence with advice for each one that runs.
+func (f *Facts) otherLoadBalancers() (found []string) {
+	trial := "use a range outside its pools, " +
+		f.byInstaller("set services.withoutClass: false", "omit the manager's flag --services-without-class") +
+		", and create each trial Service with loadBalancerClass: " + v1alpha1.LoadBalancerClass
+	byClass := "remove it, or " + trial
 	for _, known := range []struct{ image, advice string }{
-		{"metallb", "MetalLB: see " + manual.Cite("docs/guides/from-metallb.md")},
+		{"metallb", "MetalLB: for a trial beside version 0.13.2 or later, " + trial + "; to replace it, see " +
+			manual.Cite("docs/guides/from-metallb.md")},
 		{"klipper-lb", "ServiceLB of K3s: start the servers with --disable=servicelb"},
 		{"kube-vip", "kube-vip: if it handles Services, see " + manual.Cite("docs/guides/from-kube-vip.md")},
 		{"purelb", "PureLB: " + byClass},
@@ -159,10 +171,7 @@ func (f *Facts) loadBalancers() (Status, string) {
 			found = append(found, name+" runs "+known.advice)
 		}
 	}
-	if len(found) > 0 {
-		return Warning, strings.Join(found, "; ")
-	}
-	return OK, "no DaemonSet runs another known load balancer"
+	return found
 }
 
 func (f *Facts) hostPorts() (Status, string) {
@@ -172,7 +181,8 @@ func (f *Facts) hostPorts() (Status, string) {
 				return p.HostPort == port || pod.HostNetwork && p.ContainerPort == port
 			})
 		}); name != "" {
-			return Failed, fmt.Sprintf("%s uses the host port %d; choose another in the chart's values", name, port)
+			return Failed, fmt.Sprintf("%s uses the host port %d; choose another in %s", name, port,
+				f.byInstaller("the chart's values", "your manifests"))
 		}
 	}
 	return OK, "no other DaemonSet uses the operator's default ports"

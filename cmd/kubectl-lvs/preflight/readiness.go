@@ -41,10 +41,8 @@ func (f *Facts) components() (results []Result) {
 		results = append(results, Result{installed[i].name, status, message})
 	}
 	if len(f.Pools.Items) == 0 && f.PoolsGap == "" {
-		remedy := "set the chart value range, pool.allow or controlPlane.address"
-		if f.Components.lacksChart() {
-			remedy = "create one as in " + manual.Cite("docs/guides/install.md#install-with-kustomize")
-		}
+		remedy := f.byInstaller("set the chart value range, pool.allow or controlPlane.address",
+			"create one as in "+manual.Cite("docs/guides/install.md#install-with-kustomize"))
 		results = append(results, Result{"DirectorPool", Warning, "none exists, so no VIP is announced; " + remedy})
 	}
 	return results
@@ -144,10 +142,8 @@ func (f *Facts) crashedAgain(container *corev1.ContainerStatus) bool {
 }
 
 func (f *Facts) pullError(pod *corev1.Pod, image string, waiting *corev1.ContainerStateWaiting) string {
-	settings := "the chart values image.repository, image.tag and imagePullSecrets"
-	if f.Components.lacksChart() {
-		settings = "the image and the pull secrets in your manifests"
-	}
+	settings := f.byInstaller("the chart values image.repository, image.tag and imagePullSecrets",
+		"the image and the pull secrets in your manifests")
 	return fmt.Sprintf("%s cannot get the image %s (%s); check %s, or push the image or import it on that node",
 		podName(pod), image, cause(waiting.Reason, waiting.Message), settings)
 }

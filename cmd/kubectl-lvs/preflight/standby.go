@@ -12,8 +12,6 @@ import (
 const (
 	standbyCheck = "standby"
 	labelStandby = "kubectl label node NODE lvs-operator.io/director=true"
-	allowStandby = "the other nodes have the label " + corev1.LabelNodeExcludeBalancers +
-		"; open their firewalls, and set the chart value services.excludedStandby: true"
 )
 
 func isExcluded(node corev1.Node) bool {
@@ -34,6 +32,8 @@ func (f *Facts) standbys() (warnings []Result) {
 	if len(nodes) < 2 {
 		return nil // The check of the nodes reports that.
 	}
+	allowStandby := "the other nodes have the label " + corev1.LabelNodeExcludeBalancers + "; open their firewalls, and " +
+		f.byInstaller("set the chart value services.excludedStandby: true", "give the manager the flag --excluded-standby")
 	ordinary := slices.DeleteFunc(slices.Clone(nodes), isExcluded)
 	// With a control plane VIP, all control plane nodes become directors, whatever their labels.
 	isPlanned := len(f.Pools.Items) == 0 && f.PoolsGap == "" && !f.ControlPlane.VIP.IsValid()
@@ -47,8 +47,8 @@ func (f *Facts) standbys() (warnings []Result) {
 		if len(directors) != 1 {
 			continue
 		}
-		remedy := "the manager needs services.directors above 1, and a second node that the pool selects; " +
-			"if you label the directors yourself, run: "
+		remedy := "the manager needs " + f.byInstaller("services.directors", "--directors") + " above 1, " +
+			"and a second node that the pool selects; if you label the directors yourself, run: "
 		if len(ordinary) == 1 && ordinary[0].Name == directors[0].Name {
 			remedy = allowStandby + "; if you label the directors yourself, run instead: "
 		}

@@ -37,7 +37,7 @@ func (f *Facts) gatherDirectors(ctx context.Context, c *cluster.Client) {
 		return
 	}
 	var directors []cluster.Reporter
-	f.Directors = state.Directors
+	f.Directors, f.RealServerNodes = state.Directors, state.RealServerNodes
 	for i := range state.Directors {
 		directors = append(directors, cluster.Reporter{Component: cluster.Director, Node: state.Directors[i].Name})
 	}
