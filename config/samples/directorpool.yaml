@@ -1,5 +1,5 @@
-# The default pool for VirtualServers. Adapt "allow" to your network: addresses that it does not
-# list are rejected.
+# The default pool for VirtualServers and Services. Adapt "allow" to your network: addresses that it
+# does not list are rejected.
 apiVersion: lvs-operator.io/v1alpha1
 kind: DirectorPool
 metadata:
@@ -29,3 +29,7 @@ spec:
     realServers: ["192.168.11.0/24", "fd00:11::/64"]
     # All namespaces may use this entry. To restrict it: {matchLabels: {lvs-operator.io/allowed: "true"}}
     namespaceSelector: {}
+  # The manager assigns these addresses to Services of type LoadBalancer.
+  - name: services
+    services: Automatic
+    addresses: ["192.168.11.240-192.168.11.250"]
