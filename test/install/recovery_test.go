@@ -30,7 +30,8 @@ func codeBlock(t *testing.T, guide, info string) string {
 
 func TestForgottenValuesKeepThePool(t *testing.T) {
 	c := newCluster(t)
-	c.install(t, "--set", "services.extraClasses={old},services.internalClients=Auto,services.forwardingMethod=ClusterProxy,pool.election.groups=2")
+	c.install(t, "--set", "services.extraClasses={old},services.internalClients=Auto,services.forwardingMethod=ClusterProxy,pool.election.groups=2",
+		"--set", "services.excludedStandby=true")
 	c.apply(t, userOfPool)
 	before := c.pool(t)
 	forgetful := upgradeCommand("--values", saved(t, "image: {tag: 0123456}\nskipCRDCheck: true"))
@@ -48,6 +49,9 @@ func TestForgottenValuesKeepThePool(t *testing.T) {
 		}
 		if !strings.Contains(flags, "--services-forwarding-method=ClusterProxy") {
 			t.Errorf("a manager with %s would take the Services from kube-proxy", flags)
+		}
+		if !strings.Contains(flags, "--excluded-standby") {
+			t.Errorf("a manager with %s would release the standby", flags)
 		}
 		// The chart of 0.6.0 would pass a single argument on to its own manager.
 		if !strings.Contains(flags, `"--internal-clients","Auto"`) {

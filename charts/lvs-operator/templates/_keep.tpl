@@ -49,7 +49,7 @@ The release's DirectorPool as JSON, if it is in use and all values that would cr
 {{- toJson .keptPool -}}
 {{- end }}
 
-{{/* With a kept pool, the running manager's flags that select Services, as YAML. Their defaults would release addresses. */}}
+{{/* With a kept pool, the running manager's flags, as YAML, whose defaults would release addresses or the standby. */}}
 {{- define "lvs-operator.keptManagerFlags" -}}
 {{- if include "lvs-operator.keptPool" . | fromJson -}}
 {{- with lookup "apps/v1" "Deployment" .Release.Namespace (include "lvs-operator.manager" .) -}}
@@ -60,7 +60,7 @@ The release's DirectorPool as JSON, if it is in use and all values that would cr
 {{- /* Auto is an argument of its own; see manager.yaml. The last occurrence of the flag applies. */ -}}
 {{- if or (eq $previous "--internal-clients") (hasPrefix "--internal-clients=" .) }}{{ $auto = eq . "Auto" }}{{ end -}}
 {{- $previous = . -}}
-{{- if regexMatch "^--((read-annotations|internal-clients|services-forwarding-method|extra-classes)=|services-without-class)" . -}}
+{{- if regexMatch "^--((read-annotations|internal-clients|services-forwarding-method|extra-classes)=|services-without-class|excluded-standby)" . -}}
 {{- $flags = append $flags . -}}
 {{- end -}}
 {{- end -}}
