@@ -89,3 +89,16 @@ func TestFreeAddressesOfALargeRange(t *testing.T) {
 		t.Errorf("%d addresses are free, want %d", got, want)
 	}
 }
+
+// The nodes may lack IPv6, or have another prefix by now. That does not exhaust the range's IPv4 addresses.
+func TestFreeAddressesIgnoreAnUnreachableFamily(t *testing.T) {
+	s := newFixture(t, "192.0.2.1-192.0.2.10", "2001:db8::/120")
+	s.controller.Nodes.Set(&v1alpha1.RealServerNode{
+		ObjectMeta: metav1.ObjectMeta{Name: "w-1"}, Status: v1alpha1.RealServerNodeStatus{Addresses: []string{"192.0.2.125/24"}},
+	})
+	s.create(web("web"))
+	s.settle("web")
+	if got := s.free(); got < 9 {
+		t.Errorf("%d addresses are free, although a Service has got %v and nine more can follow", got, s.statusAddresses("web"))
+	}
+}

@@ -62,21 +62,22 @@ func (a Allocator) newSupply(source Source, family Family, projected map[netip.A
 
 // Free returns how many more addresses a source can give to Services that do not request them, in the scarcer of its
 // families. An address that is reserved for a deleted Service counts, because a Service of that namespace can get it.
+// A family whose network no node is on is not exhausted, so it does not hide the other.
 // Counting stops at limit, and exact is then false.
 func (a Allocator) Free(source Source, limit int) (free int, exact bool) {
 	var counts []int
+	reachable := false
 	for _, family := range []Family{IPv4, IPv6} {
-		if !source.has(family) {
-			continue
-		}
-		if addrs := a.newSupply(source, family, a.Claims, limit).addrs; len(addrs) < limit {
-			counts = append(counts, len(sortedUnique(addrs))) // The ranges of a source can overlap.
+		s := a.newSupply(source, family, a.Claims, limit)
+		reachable = reachable || s.reachable
+		if s.reachable && len(s.addrs) < limit {
+			counts = append(counts, len(sortedUnique(s.addrs))) // The ranges of a source can overlap.
 		}
 	}
 	switch {
 	case len(counts) > 0:
 		return slices.Min(counts), true
-	case source.has(IPv4) || source.has(IPv6):
+	case reachable:
 		return limit, false
 	default:
 		return 0, true

@@ -25,7 +25,7 @@ func emptyAllocator(addresses func(Family) iter.Seq[netip.Addr]) Allocator {
 	}
 }
 
-// Free must predict how many Services of a family are served, so it is 0 exactly when the next one waits.
+// Free must predict how many Services of the reachable families are served, so it is 0 exactly when the next one waits.
 func TestFreePredictsAllocation(t *testing.T) {
 	var universe []netip.Addr
 	for _, first := range []string{"192.0.2.252", "2001:db8::ffff:ffff:ffff:fffc"} {
@@ -51,7 +51,12 @@ func TestFreePredictsAllocation(t *testing.T) {
 		}
 		var families []Family
 		for _, addr := range sortedUnique(listed) {
-			families = slices.Compact(append(families, FamilyOf(addr)))
+			if !slices.Contains(unreached, addr) {
+				families = slices.Compact(append(families, FamilyOf(addr)))
+			}
+		}
+		if len(families) == 0 {
+			families = []Family{FamilyOf(listed[0])}
 		}
 
 		var services []*Service
