@@ -70,6 +70,8 @@ func (s *session) check(ctx context.Context, o checkOptions) error {
 	results := preflight.Evaluate(facts, ranges)
 	if o.advice {
 		results = append(results, preflight.Advise(facts, preflight.GatherInstallation(ctx, s.client, facts))...)
+	} else {
+		results = slices.DeleteFunc(results, func(r preflight.Result) bool { return r.Status == preflight.Advice })
 	}
 	var rows [][]string
 	for _, r := range results {

@@ -15,7 +15,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
 )
 
-// Advice is the status of an item of docs/guides/production.md. It never affects the exit status.
+// Advice is the status of a result that shows no fault, such as an item of docs/guides/production.md. It never affects the exit status.
 const Advice Status = "advice"
 
 const (
@@ -65,11 +65,14 @@ func when(condition bool, subject string) []string {
 }
 
 func componentItems(f *Facts, in *Installation) []checklistItem {
-	isPending := func(s corev1.Service) bool {
-		return s.Spec.Type == corev1.ServiceTypeLoadBalancer && s.Spec.LoadBalancerClass == nil && len(s.Status.LoadBalancer.Ingress) == 0
+	lacksClass := func(s corev1.Service) bool {
+		return s.Spec.Type == corev1.ServiceTypeLoadBalancer && s.Spec.LoadBalancerClass == nil
 	}
-	// Beside another load balancer, the manager would also take over all of its Services.
-	needsAddress := slices.ContainsFunc(f.Services.Value.Items, isPending) && len(f.otherLoadBalancers()) == 0
+	isPending := func(s corev1.Service) bool { return lacksClass(s) && len(s.Status.LoadBalancer.Ingress) == 0 }
+	isServed := func(s corev1.Service) bool { return lacksClass(s) && !isPending(s) }
+	// The manager would also take over another load balancer's Services. One that serves only the control plane has none.
+	wouldTakeOver := len(f.otherLoadBalancers()) > 0 && slices.ContainsFunc(f.Services.Value.Items, isServed)
+	needsAddress := slices.ContainsFunc(f.Services.Value.Items, isPending) && !wouldTakeOver
 	namespace := "namespace " + f.Operator
 	return []checklistItem{
 		{

@@ -50,7 +50,8 @@ func (f *Facts) remoteNodesResult(names []string, network string) Result {
 		result.Message += "; kube-proxy reaches them, except for the Services that need the directors' forwarding"
 		return result
 	}
-	result.Status = Warning
+	// The tunnel works on most networks, and an assumed network may be larger, so this is no evidence of a fault.
+	result.Status = Advice
 	result.Message += "; their pods need an IPIP tunnel and must reply from the VIP, which a VPN, NAT or an anti-spoofing filter prevents; " +
 		"in that case, " + cluster.ProxyAllServices.Advice(f.Components.installer()) + ", which hides clients' addresses from the pods"
 	return result

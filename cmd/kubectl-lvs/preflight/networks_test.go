@@ -52,7 +52,7 @@ func TestRemoteNodes(t *testing.T) {
 		want string
 	}{
 		"planned on one network":   {false, onLAN, []string{lan, neighbor}, nil, ""},
-		"planned with a VPN":       {false, onLAN, []string{lan, remote}, nil, "warning outside 192.168.11.0/24 (assumed; check again after the installation): n001;"},
+		"planned with a VPN":       {false, onLAN, []string{lan, remote}, nil, "advice outside 192.168.11.0/24 (assumed; check again after the installation): n001;"},
 		"planned and routed":       {false, "203.0.113.0/28", []string{lan, remote}, nil, ""},
 		"planned and wide":         {false, "192.168.10.250-192.168.11.1", []string{lan, "192.168.10.2/23"}, nil, ""},
 		"planned for IPv6":         {false, "fd00:1::100/120", []string{"fd00:1::2/64", "fd00:2::2/64", lan}, nil, "n001;"},

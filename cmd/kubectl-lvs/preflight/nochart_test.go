@@ -58,6 +58,10 @@ func TestTrialBesideMetalLB(t *testing.T) {
 	}
 	// One of MetalLB's Services is pending. To handle it, the operator would take over all of them.
 	s.manager.Args = s.manager.Args[1:]
+	pending := corev1.Service{Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer}}
+	served := pending
+	served.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.7"}}
+	s.Services.Value.Items = []corev1.Service{pending, served}
 	if advice := fmt.Sprint(Advise(s.Facts, s.in)); strings.Contains(advice, "withoutClass") {
 		t.Errorf("the advice ends the trial: %s", advice)
 	}

@@ -68,6 +68,7 @@ func (f *Facts) readiness(c *component) (Status, string) {
 	// The oldest pod best explains a delay.
 	slices.SortStableFunc(unready, func(a, b corev1.Pod) int { return readinessChanged(&a).Compare(readinessChanged(&b)) })
 	waited := f.Now.Sub(c.changed)
+	isOverdue := waited >= startTimeout && !slices.ContainsFunc(unready, func(pod corev1.Pod) bool { return f.isRecovering(&pod) })
 	switch fault := f.firstFault(unready); {
 	case c.desired == 0 && c.label == cluster.Director && len(f.Pools.Items) > 0:
 		return Warning, "it selects no node, so no VIP is announced; unless the manager is about to label the nodes, run: " + labelStandby
@@ -77,7 +78,7 @@ func (f *Facts) readiness(c *component) (Status, string) {
 		return Failed, counts + "; " + fault
 	case c.ready == 0 && f.Components.Pods.Gap != "":
 		return Warning, counts + ", and the cause is unknown: " + f.Components.Pods.Gap
-	case c.ready == 0 && waited >= startTimeout:
+	case c.ready == 0 && isOverdue:
 		return Failed, fmt.Sprintf("no pod has been ready for %s; %s", duration.HumanDuration(waited), f.delay(c, unready))
 	case c.ready == 0:
 		return Warning, "no pod is ready yet; " + f.delay(c, unready)
@@ -112,7 +113,8 @@ func (f *Facts) firstFault(pods []corev1.Pod) string {
 			if slices.Contains(pullErrors, waiting.Reason) {
 				return f.pullError(pod, container.Image, waiting)
 			}
-			if waiting.Reason == "CrashLoopBackOff" || f.crashedAgain(&container) {
+			crashes := waiting.Reason == "CrashLoopBackOff" || f.crashedAgain(&container)
+			if crashes && !f.isRecovering(pod) {
 				return f.crashLoop(pod, &container)
 			}
 		}
@@ -125,6 +127,23 @@ func (f *Facts) isOnLostNode(pod *corev1.Pod) bool {
 	for i := range nodes {
 		if nodes[i].Name == pod.Spec.NodeName {
 			return !isNodeReady(&nodes[i])
+		}
+	}
+	return false
+}
+
+// isRecovering reports whether a pod's node has just returned. The pod was unready for as long as the node was down, and
+// its containers may exit until they reach the API server.
+func (f *Facts) isRecovering(pod *corev1.Pod) bool {
+	nodes := f.Nodes.Value.Items
+	for i := range nodes {
+		if nodes[i].Name != pod.Spec.NodeName {
+			continue
+		}
+		for _, c := range nodes[i].Status.Conditions {
+			if c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue {
+				return pod.CreationTimestamp.Before(&c.LastTransitionTime) && f.Now.Sub(c.LastTransitionTime.Time) < startTimeout
+			}
 		}
 	}
 	return false
