@@ -49,7 +49,7 @@ func (d Desired) Ejectable(port uint16, statusOf func(health.Probe) health.Statu
 			if destination.Method == netstate.NAT {
 				path = netstate.Path{To: netip.AddrPortFrom(key.Addr, key.Port), Via: cmp.Or(d.Routers[key.Addr], key.Addr)}
 			}
-			servers = append(servers, ejection.Server{Key: key, Path: path, Checks: probesOf(d.Checks[key])})
+			servers = append(servers, ejection.Server{Key: key, Path: path, Checks: probesOf(d.Checks[key]), Pod: d.isPod(key)})
 		}
 	}
 	return servers
@@ -73,6 +73,15 @@ func (d Desired) EjectableAt(to netip.AddrPort, statusOf func(health.Probe) heal
 		}
 	}
 	return services
+}
+
+// isPod reports whether a real server is a pod. In a plan from the checkpoint, a pod with direct routing counts as a host.
+func (d Desired) isPod(key netstate.DestinationKey) bool {
+	if name := d.Servers[key].Pod; name != "" {
+		return !IsNodeServer(name)
+	}
+	_, delivered := d.Delivered[key]
+	return delivered
 }
 
 // nextHop returns netstate.Path.Via for a server.

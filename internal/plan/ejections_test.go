@@ -69,3 +69,27 @@ func TestNextHopsOfEjectableServers(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheEjectionsOfPodsTimeOut(t *testing.T) {
+	for name, tc := range map[string]struct {
+		pod             string
+		delivered, want bool
+	}{
+		"a host":                    {},
+		"a node":                    {pod: nodeUIDPrefix + "worker", delivered: true},
+		"a pod with direct routing": {pod: "web-1", want: true},
+		"a pod behind its node":     {pod: "web-1", delivered: true, want: true},
+		"a pod from the checkpoint": {delivered: true, want: true},
+	} {
+		desired := guardedPair()
+		desired.Servers = map[netstate.DestinationKey]Server{testWeb1: {Pod: tc.pod}}
+		path := netstate.Path{To: netip.AddrPortFrom(testWeb.Key.Addr, testWeb.Port), Via: testWeb1.Addr}
+		if tc.delivered {
+			path.Via = netip.MustParseAddr("192.0.2.31")
+			desired.Delivered = map[netstate.DestinationKey]Delivered{testWeb1: {By: path.Via, Destination: netstate.Destination{Weight: 1}}}
+		}
+		if on := desired.Ejectable(testWeb.Port, byPort(nil), nil).On(path); len(on) != 1 || on[0].Pod != tc.want {
+			t.Errorf("%s: got %v, want one server with Pod = %t", name, on, tc.want)
+		}
+	}
+}

@@ -71,6 +71,62 @@ func TestPassiveDetection(t *testing.T) {
 	})
 }
 
+// TestNewPolicyDoesNotEjectAPodForEver lets a firewall in each pod play a NetworkPolicy. Like a real one, it admits
+// the pod's own node, so the director's probes reach only its own pod.
+func TestNewPolicyDoesNotEjectAPodForEver(t *testing.T) {
+	rigtest.Long(t)
+	const vip, ejections = "192.168.11.201", "lvs_director_ejections_total"
+	s := ejectionSite{Rig: rigtest.New(t)}
+	s.director, s.worker = s.AddDirector(t), s.AddNode(t, network.Worker(1), nil)
+	labels := map[string]string{"app": "shop"}
+	nodes := map[string]*rigtest.Node{"local": s.director, "remote": s.worker}
+	for name, node := range nodes {
+		node.Agent.Start(t)
+		node.AddPod(t, name, labels)
+	}
+	rigtest.Sh(t, s.director.Name, "ip route add 10.244.31.0/24 via "+s.worker.IP())
+	s.Serve(t, rigtest.Web("pods", vip, func(spec *v1alpha1.VirtualServerSpec) {
+		spec.RealServers, spec.HealthChecks, spec.PodSelector = nil, nil, &metav1.LabelSelector{MatchLabels: labels}
+	}))
+	s.director.AwaitRealServers(t, vip, 2)
+	send := func(rate int, length time.Duration) load.Summary {
+		stop := rigtest.Traffic(t, network.Client, load.Options{Address: rigtest.HTTP(vip), Rate: rate})
+		time.Sleep(length)
+		return stop()
+	}
+	wantNoFailures(t, send(2, 10*time.Second))
+
+	t.Log("a policy refuses the far client, which keeps trying")
+	for name := range nodes {
+		rigtest.Sh(t, name, "nft 'table ip refusal { chain in { type filter hook input priority 0; "+
+			"ip saddr { 192.168.12.0/24, "+s.director.IP()+" } tcp flags syn drop; }; }'")
+	}
+	stopRefused := rigtest.Traffic(t, network.Far, load.Options{Address: rigtest.HTTP(vip), Rate: 1})
+	stop := rigtest.Traffic(t, network.Client, load.Options{Address: rigtest.HTTP(vip), Rate: 2})
+	s.awaitEjectionEvent(t, "pods", "(remote)")
+	time.Sleep(2 * time.Minute)
+	wantNoFailures(t, stop())
+	before := s.director.Director.Metrics(t)[ejections]
+	if sum := send(2, time.Minute); sum.Failed > 0 || sum.PerServer["remote"] < sum.Requests/4 {
+		t.Fatalf("two minutes after its ejection, the healthy pod lacks its share: %v, and %d requests failed", sum.PerServer, sum.Failed)
+	}
+	if more := s.director.Director.Metrics(t)[ejections] - before; more > 0 {
+		t.Errorf("the healthy pod was ejected %v more times", more)
+	}
+	stopRefused()
+
+	t.Log("the policy is deleted, and later the pod hangs but stays Ready")
+	for name := range nodes {
+		rigtest.Sh(t, name, "nft delete table ip refusal")
+	}
+	wantNoFailures(t, send(2, 15*time.Second))
+	failHandshakes(t, "remote", "drop")
+	sum := send(5, 5*time.Minute)
+	if repeated := s.director.Director.Metrics(t)[ejections] - before; repeated < 2 || sum.Failed > sum.Requests/50 {
+		t.Errorf("the dead pod was ejected %v times and failed %d of %d requests, want at least twice and at most 2%%", repeated, sum.Failed, sum.Requests)
+	}
+}
+
 const refuse = "reject with tcp reset"
 
 // failHandshakes applies an nftables verdict to a host's new connections until heal is called or the test ends.

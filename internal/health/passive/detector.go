@@ -4,7 +4,7 @@
 // Client traffic only raises a suspicion, because any client can abandon a handshake. A server is
 // ejected if a probe of it fails while a probe of another server of the same service passes.
 // Directors and agents use the same Detector. Start with Detector.poll; ejections.go has the life
-// cycle of an ejection, and probes.go decides whose probes are meaningful.
+// cycle of an ejection, trials.go limits that of a pod, and probes.go decides whose probes are meaningful.
 package passive
 
 import (
@@ -79,7 +79,10 @@ type Detector struct {
 	suspects, rechecks, baselines errgroup.Group
 
 	// The remaining fields belong to Run.
-	completed map[netstate.Path]time.Duration
+	// completed has the age of each path's latest handshake at the time surveyedAt.
+	completed  map[netstate.Path]time.Duration
+	surveyedAt time.Time
+	trials     trials
 	// suspectedAt is when each waiting path was last investigated.
 	suspectedAt map[netstate.Path]time.Time
 	// services caches Config.Services during one poll.
@@ -90,7 +93,7 @@ type Detector struct {
 
 // New returns a Detector.
 func New(cfg Config) *Detector {
-	d := &Detector{cfg: cfg, suspectedAt: map[netstate.Path]time.Time{}, services: map[netip.AddrPort][]ejection.Service{}}
+	d := &Detector{cfg: cfg, trials: trials{}, suspectedAt: map[netstate.Path]time.Time{}, services: map[netip.AddrPort][]ejection.Service{}}
 	for _, tasks := range d.taskGroups() {
 		tasks.SetLimit(maxTasks)
 	}
@@ -112,6 +115,7 @@ func (d *Detector) Run(ctx context.Context) {
 		clear(d.services)
 		if time.Since(recheckedAt) > slowInterval-busyInterval {
 			recheckedAt = time.Now()
+			d.forgetTrials()
 			d.recheckAll()
 		}
 		var err error
@@ -172,6 +176,7 @@ func (d *Detector) survey() (err error) {
 	if d.completed, err = d.cfg.Kernel.Completed(); err != nil {
 		return err
 	}
+	d.surveyedAt = start
 	d.probes.expire(start)
 	for path, age := range d.completed {
 		if age > busyPeriod {
@@ -221,8 +226,9 @@ func (d *Detector) investigate(path netstate.Path, waiting map[netstate.Path]tim
 	}
 	for _, service := range d.servicesTo(path.To) {
 		control, found := d.control(service, waiting)
+		controlCompleted := d.surveyedAt.Add(-d.completed[control.Path])
 		for _, server := range service.On(path) {
-			if !found || !d.hasRoom(service, server) {
+			if !found || !d.hasRoom(service, server) || d.trials.undecided(server.Key, controlCompleted) {
 				continue
 			}
 			if !d.suspects.TryGo(func() error { d.confirm(service, server, control, trust); return nil }) {

@@ -46,6 +46,8 @@ type farm struct {
 	probed   int
 	// stall delays the next survey.
 	stall time.Duration
+	// admitted, unless it is nil, has the time of each server's latest handshake.
+	admitted []time.Time
 }
 
 // withFarm runs a test once the detector has watched the servers for some seconds.
@@ -102,27 +104,29 @@ func (f *farm) probe(address netip.AddrPort) (err error) {
 }
 
 func (f *farm) Waiting() (map[netstate.Path]time.Duration, error) {
-	return f.ages(func(b behavior, age time.Duration) (time.Duration, bool) { return age, b.failsClients }), nil
+	return f.ages(func(i int, age time.Duration) (time.Duration, bool) { return age, f.servers[i].failsClients }), nil
 }
 
 func (f *farm) Completed() (map[netstate.Path]time.Duration, error) {
 	var stall time.Duration
 	f.locked(func() { stall, f.stall = f.stall, 0 })
 	time.Sleep(stall)
-	return f.ages(func(b behavior, age time.Duration) (time.Duration, bool) {
-		if !b.failsClients {
+	return f.ages(func(i int, age time.Duration) (time.Duration, bool) {
+		if f.admitted != nil {
+			age = time.Since(f.admitted[i])
+		} else if !f.servers[i].failsClients {
 			age = 0
 		}
 		return age, age < time.Minute
 	}), nil
 }
 
-func (f *farm) ages(of func(behavior, time.Duration) (time.Duration, bool)) map[netstate.Path]time.Duration {
+func (f *farm) ages(of func(server int, age time.Duration) (time.Duration, bool)) map[netstate.Path]time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	ages := map[netstate.Path]time.Duration{}
 	for i, server := range f.service {
-		if age, listed := of(f.servers[i], time.Since(f.since[i])); listed {
+		if age, listed := of(i, time.Since(f.since[i])); listed {
 			ages[server.Path] = age
 		}
 	}
@@ -133,12 +137,14 @@ func (f *farm) Stop() error { f.locked(func() { f.stopped = true }); return nil 
 
 func (f *farm) Close() {}
 
+func (*farm) vipKey() netstate.Key { return netstate.Key{Addr: vip.Addr()} }
+
 // after waits, and compares the ejected servers.
 func (f *farm) after(wait time.Duration, want ...int) {
 	f.t.Helper()
 	time.Sleep(wait)
 	var got []int
-	for key := range f.Ejected(netstate.Key{Addr: vip.Addr()}) {
+	for key := range f.Ejected(f.vipKey()) {
 		got = append(got, int(key.Addr.As4()[3]))
 	}
 	slices.Sort(got)
@@ -147,7 +153,7 @@ func (f *farm) after(wait time.Duration, want ...int) {
 	}
 }
 
-func TestDeadServerIsEjectedUntilItAnswers(t *testing.T) {
+func TestDeadHostIsEjectedUntilItAnswers(t *testing.T) {
 	for limit, failure := range map[time.Duration]behavior{300 * time.Millisecond: dead, 800 * time.Millisecond: silent} {
 		withFarm(t, make([]behavior, 2), func(f *farm) {
 			f.set(failure, 0)

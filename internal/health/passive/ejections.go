@@ -13,7 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 )
 
-// unverifiedTimeout ends the ejection of a server that has never answered a probe. It may be
+// unverifiedTimeout ends the ejection of a host that has never answered a probe. It may be
 // healthy, and admit only clients.
 const unverifiedTimeout = 30 * time.Second
 
@@ -106,23 +106,30 @@ func (e *ejections) remove(key netstate.DestinationKey) (found bool) {
 // recheckAll ends the ejections that are no longer needed. A host that several services have ejected
 // is probed once.
 func (d *Detector) recheckAll() {
-	candidates := map[netip.AddrPort][]netstate.DestinationKey{}
+	candidates := map[netip.AddrPort][]ejection.Server{}
 	for _, e := range d.list() {
 		switch server, listed := d.current(e.Server); {
 		case !listed:
 			d.restore(e.Key, "it is down, drained or removed, or its service no longer ejects servers")
 		case !d.checksPassedSince(server, e.Since):
-		case e.trust != verified && time.Since(e.Since) >= unverifiedTimeout:
+		case server.Pod && d.probes.trust(server.Path) == unreachable:
+			d.restore(e.Key, "it has completed a handshake although it fails probes")
+		case server.Pod && time.Since(e.Since) >= d.trials.timeout(e.Key):
+			d.trials.begin(server)
+			d.probes.distrust(server.Path)
+			d.restore(e.Key, "it is a ready pod, and may refuse only the probes")
+		case !server.Pod && e.trust != verified && time.Since(e.Since) >= unverifiedTimeout:
 			d.restore(e.Key, "it has never answered a probe")
 		default:
-			candidates[server.Address()] = append(candidates[server.Address()], e.Key)
+			candidates[server.Address()] = append(candidates[server.Address()], server)
 		}
 	}
-	for address, keys := range candidates {
+	for address, servers := range candidates {
 		d.rechecks.TryGo(func() error {
 			if d.cfg.Probe(address) == nil {
-				for _, key := range keys {
-					d.restore(key, "it answers again")
+				for _, server := range servers {
+					d.probes.record(server.Path, true)
+					d.restore(server.Key, "it answers again")
 				}
 			}
 			return nil

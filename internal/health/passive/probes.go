@@ -68,6 +68,17 @@ func (h *probeHistory) record(path netstate.Path, passed bool) {
 		result.trust = verified
 		result.failures = 0
 	}
+	h.storeLocked(path, result)
+}
+
+// distrust makes a path that fails its probes unverified, so that its next handshake makes it unreachable.
+func (h *probeHistory) distrust(path netstate.Path) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.storeLocked(path, probeResult{at: time.Now(), failures: 1, trust: unverified})
+}
+
+func (h *probeHistory) storeLocked(path netstate.Path, result probeResult) {
 	if h.results == nil {
 		h.results = map[netstate.Path]probeResult{}
 	}

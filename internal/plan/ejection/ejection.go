@@ -18,6 +18,8 @@ type Server struct {
 	// Path is how its connections appear. On a director, the pods of a node share one.
 	Path   netstate.Path
 	Checks []health.Probe
+	// Pod means that the kubelet reports the server as ready, so its ejection times out.
+	Pod bool
 }
 
 // Address returns the server's own address and port.

@@ -12,7 +12,7 @@ func (s *Service) ejectable() (servers ejection.Service) {
 	for _, pod := range s.Pods {
 		if s.Ejects && len(s.Ports) == 0 && s.Key.Protocol == netstate.TCP && pod.effectiveRank() == Serving {
 			path := netstate.Path{To: netip.AddrPortFrom(pod.Addr, pod.Port), Via: pod.Addr}
-			servers = append(servers, ejection.Server{Key: s.keyOf(pod), Path: path, Checks: pod.Checks})
+			servers = append(servers, ejection.Server{Key: s.keyOf(pod), Path: path, Checks: pod.Checks, Pod: true})
 		}
 	}
 	if ejection.Max(len(servers)) == 0 {

@@ -1,0 +1,59 @@
+package passive
+
+import (
+	"maps"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
+)
+
+// A new NetworkPolicy can refuse both the probes and some clients of a healthy pod. Only the handshake of an
+// admitted client can show that, and an ejected pod gets none. So the ejection of a pod times out, and the pod
+// returns on trial. Each trial of a dead pod fails some clients, so the timeout doubles each time.
+
+const (
+	// firstTimeout and maxTimeout are the limits of that timeout.
+	firstTimeout, maxTimeout = 30 * time.Second, 10 * time.Minute
+	// minTrial is how long clients can reach a pod before it is ejected again.
+	minTrial = 500 * time.Millisecond
+	// trialRetention is how long after a trial a pod that is in service starts over with firstTimeout.
+	trialRetention = 10 * time.Minute
+)
+
+// trial is the latest return of a pod whose ejection had timed out.
+type trial struct {
+	server ejection.Server
+	began  time.Time
+	// nextTimeout applies to the pod's next ejection.
+	nextTimeout time.Duration
+}
+
+// trials holds the latest trial of each pod.
+type trials map[netstate.DestinationKey]trial
+
+// timeout returns how long the ejection of a pod lasts if it answers no probe.
+func (t trials) timeout(pod netstate.DestinationKey) time.Duration {
+	return max(firstTimeout, t[pod].nextTimeout)
+}
+
+func (t trials) begin(pod ejection.Server) {
+	t[pod.Key] = trial{server: pod, began: time.Now(), nextTimeout: min(2*t.timeout(pod.Key), maxTimeout)}
+}
+
+// undecided reports whether a pod on trial has not had its chance yet, given the time of another server's latest
+// handshake. Refused clients raise a suspicion at once, whereas admitted clients may be rare.
+func (t trials) undecided(pod netstate.DestinationKey, otherCompleted time.Time) bool {
+	latest, found := t[pod]
+	return found && otherCompleted.Before(latest.began.Add(minTrial))
+}
+
+// forgetTrials drops the trials of pods that are gone or have recovered.
+func (d *Detector) forgetTrials() {
+	maps.DeleteFunc(d.trials, func(key netstate.DestinationKey, t trial) bool {
+		_, listed := d.current(t.server)
+		_, out := d.Ejected(key.Service.Key)[key]
+		recovered := !out && time.Since(t.began) >= trialRetention
+		return !listed || recovered
+	})
+}
