@@ -306,6 +306,7 @@ endif
 	$(MAKE) robustness REPLAY=test/robustness/testdata
 	$(MAKE) robustness-lifecycle
 	$(MAKE) robustness-twins
+	$(MAKE) robustness-twins SEED=5
 	$(MAKE) robustness-egress
 e2e-network e2e-pods: e2e-%:
 	$(E2E) $(call lab_timeout,60) -run 'TestE2E/($(PART_$*))' ./test/e2e -args $(LAB_FLAGS) -all -pods bridge

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
@@ -20,19 +22,31 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/robustness/application"
 )
 
-// values are the chart values that the seed selects.
+// values are the chart values that a site can apply.
 type values struct {
-	flowCache       bool
-	internalClients string
-	tcpTimeout      time.Duration
+	// Image has no effect, because the rig runs no containers.
+	Image    map[string]string `json:"image"`
+	Services struct {
+		InternalClients string `json:"internalClients"`
+		ExcludedStandby bool   `json:"excludedStandby"`
+	} `json:"services"`
+	Pool struct {
+		IPVS struct {
+			TCPTimeout metav1.Duration `json:"tcpTimeout"`
+		} `json:"ipvs"`
+	} `json:"pool"`
 }
 
-// allValues begins with the default and the recommended values.
-var allValues = []values{
-	{false, "Directors", 15 * time.Minute},
-	{true, "Auto", 3 * time.Hour},
-	{true, "Directors", 15 * time.Minute},
-	{false, "ClusterProxy", 15 * time.Minute},
+// valuesOf returns the chart's defaults, with the file of values that the seed selects. A value that the site
+// cannot apply fails the test.
+func valuesOf(t *testing.T, seed uint64) (chosen values) {
+	starting, err := os.ReadFile(rigtest.StartingValues)
+	rigtest.Must(t, err)
+	files := []string{string(starting), string(starting), "{}", "services: {internalClients: ClusterProxy}"}
+	chosen.Services.InternalClients = "Directors"
+	chosen.Pool.IPVS.TCPTimeout.Duration = 15 * time.Minute
+	rigtest.Must(t, yaml.UnmarshalStrict([]byte(files[seed/2%uint64(len(files))]), &chosen))
+	return chosen
 }
 
 // twinSite is a small cluster with kube-proxy, in which each Service has a twin.
@@ -50,17 +64,17 @@ type twinSite struct {
 }
 
 func newTwinSite(t *testing.T, seed uint64) *twinSite {
-	chosen := allValues[seed/2%uint64(len(allValues))]
+	chosen := valuesOf(t, seed)
 	s := &twinSite{family: int(seed % 2), policy: corev1.ServiceExternalTrafficPolicyCluster, announcers: map[*service]*machine{}}
 	if seed%3 == 0 {
 		s.policy = corev1.ServiceExternalTrafficPolicyLocal
 	}
 	s.ipMode = corev1.LoadBalancerIPModeVIP
-	if chosen.internalClients == "Directors" && s.policy == corev1.ServiceExternalTrafficPolicyCluster {
+	if chosen.Services.InternalClients == "Directors" && s.policy == corev1.ServiceExternalTrafficPolicyCluster {
 		s.ipMode = corev1.LoadBalancerIPModeProxy
 	}
 	s.site = newEmptySite(t, seed, layout{overlay: true}, func(spec *v1alpha1.DirectorPoolSpec) {
-		spec.IPVS.TCPTimeout = metav1.Duration{Duration: chosen.tcpTimeout}
+		spec.IPVS.TCPTimeout = chosen.Pool.IPVS.TCPTimeout
 	})
 	s.serve = func(ctx context.Context, p *pod) error { return application.Serve(ctx, p.name, podPort) }
 	s.prepare = func(m *machine) { s.prepareNode(m, chosen) }
@@ -79,14 +93,16 @@ func newTwinSite(t *testing.T, seed uint64) *twinSite {
 	s.awaitIPMode()
 	s.traffic.zero = time.Now()
 	s.logf("the site has flowCache %t, internalClients %s, tcpTimeout %s, the policy %s and the VIP %s",
-		chosen.flowCache, chosen.internalClients, chosen.tcpTimeout, s.policy, s.services[0].vips[0])
+		s.machines[0].FlowCache, chosen.Services.InternalClients, chosen.Pool.IPVS.TCPTimeout.Duration, s.policy, s.services[0].vips[0])
 	return s
 }
 
 // prepareNode starts kube-proxy before the operator, as in a cluster that moves from MetalLB.
 func (s *twinSite) prepareNode(m *machine, chosen values) {
-	m.FlowCache = chosen.flowCache
-	m.Manager.Flags = []string{"--internal-clients=" + chosen.internalClients}
+	m.Manager.Flags = []string{"--internal-clients=" + chosen.Services.InternalClients}
+	if chosen.Services.ExcludedStandby {
+		m.Manager.Flags = append(m.Manager.Flags, "--excluded-standby")
+	}
 	pods := m.podAddresses(0)
 	m.Patch(s.t, fmt.Sprintf(`{"spec":{"podCIDR":"%s/24","podCIDRs":["%[1]s/24","%s/64"]}}`, pods[0], netip.MustParseAddr(pods[1])))
 	rigtest.Sh(s.t, m.Name, "nft delete table inet kube-proxy")
