@@ -76,6 +76,7 @@ func (s *session) wireForwarding(restored *checkpoint.Checkpoint) {
 		Kernel:       s.cfg.Kernel,
 		Worker:       worker,
 		PlannedLinks: worker.Store.Links,
+		DummyUp:      worker.Store.DummyUp,
 		Plans:        s.Plans,
 		ServerLinks:  restored.ServerLinks(),
 		Sloppy:       s.relay.Sloppy,

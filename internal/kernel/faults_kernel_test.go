@@ -97,6 +97,6 @@ func TestFailedRequestsOfTimeouts(t *testing.T) {
 func TestFailedRequestsOfTheDummyDevice(t *testing.T) {
 	faults.SweepAndUndo(t, func(n *faults.Node) (add, remove func() error) {
 		links := openNode(n, n.StateDir).Links
-		return links.EnsureDummy, func() error { return links.Delete(netstate.DummyLink) }
+		return func() error { return links.EnsureDummy(true) }, func() error { return links.Delete(netstate.DummyLink) }
 	})
 }

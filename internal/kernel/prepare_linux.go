@@ -48,7 +48,7 @@ func (c *Client) Prepare(ctx context.Context, node netstate.Node) error {
 	if err := c.Guard.reconcile(ctx); err != nil {
 		return err
 	}
-	if err := c.Links.EnsureDummy(); err != nil {
+	if err := c.Links.EnsureDummy(node.DummyUp); err != nil {
 		return fmt.Errorf("preparing %s: %w", netstate.DummyLink, err)
 	}
 	if err := c.restoreIPv6Routes(ctx); err != nil {

@@ -33,7 +33,7 @@ func (c *Client) RepairGuardAndDevice(ctx context.Context) error {
 	if err := c.Guard.reconcile(ctx); err != nil {
 		return err
 	}
-	return c.Links.EnsureDummy()
+	return c.Links.EnsureDummy(c.prepared.DummyUp)
 }
 
 func (c *Client) applySettings(ctx context.Context, node netstate.Node, repaired func(string)) error {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
@@ -65,6 +66,19 @@ func (r *resolver) localAddresses() []netip.Addr {
 	}
 	slices.SortFunc(local, netip.Addr.Compare)
 	return local
+}
+
+// needsDummyUp reports whether a user's VirtualServer sends UDP to a program in this node's own network. To reply from
+// the right address, a server such as ntpd binds each address separately, and it skips interfaces that are down.
+// Services and the API server's VIP never count, because MicroK8s and Talos take the VIPs of a device that is up for the node's.
+func (r *resolver) needsDummyUp(vs *parsed.VirtualServer, candidates []*candidate, sorry netip.Addr) bool {
+	byUser := vs.Holder.Name == "" && vs.Name != r.snapshot.ControlPlane.Name()
+	if !byUser || vs.CountPorts(netstate.UDP) == 0 {
+		return false
+	}
+	isLocal := func(addr netip.Addr) bool { return r.isDirector(addr) && r.reach(addr).Local }
+	receivesVIP := func(c *candidate) bool { return c.excluded == nil && !c.method.ViaNode && isLocal(c.addr) }
+	return isLocal(sorry) || slices.ContainsFunc(candidates, receivesVIP)
 }
 
 // unreadyDirector returns why a real server that is another director must not get new connections

@@ -194,3 +194,50 @@ func TestSnapshotMarkedRequiresTheGuard(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAUsersUDPServerOnThisNodeSetsTheDeviceUp(t *testing.T) {
+	const own, other = "192.168.11.2", "192.168.11.3"
+	listsOther := func(s *Snapshot) { s.VirtualServers[0].Spec.RealServers[0].Address = other }
+	hostNetworkEndpoint := func(s *Snapshot) {
+		pod := makePod("ntp", own)
+		pod.HostNetwork, pod.Node = true, "lb-1"
+		ports := s.VirtualServers[0].Spec.Ports
+		*s = serviceSnapshot([]Pod{pod}, endpointOf(&pod))
+		s.VirtualServers[0].Spec.Ports = ports
+	}
+	for name, tc := range map[string]struct {
+		change func(*Snapshot)
+		want   bool
+	}{
+		"this node":        {func(*Snapshot) {}, true},
+		"another director": {listsOther, false},
+		"only TCP":         {func(s *Snapshot) { s.VirtualServers[0].Spec.Ports[0].Protocol = v1alpha1.ProtocolTCP }, false},
+		"the sorry server": {func(s *Snapshot) {
+			listsOther(s)
+			s.VirtualServers[0].Spec.SorryServer = &v1alpha1.SorryServer{Address: own}
+		}, true},
+		"beside a newer VirtualServer for TCP": {func(s *Snapshot) {
+			s.VirtualServers = append(s.VirtualServers, spectest.NewServer("shop", "www", 0).Object())
+		}, true},
+		"a host-network pod": {hostNetworkEndpoint, true},
+		"a Service's host-network pod": {func(s *Snapshot) {
+			hostNetworkEndpoint(s)
+			s.VirtualServers[0].Labels = map[string]string{v1alpha1.LabelService: "web"}
+			s.AddressClaims = map[netip.Addr]*v1alpha1.AddressClaimSpec{s.Key.Addr: {
+				DirectorPoolName: "default", Holders: []v1alpha1.AddressHolder{{Namespace: "shop", Service: "web"}},
+			}}
+		}, false},
+		"the API server's VIP": {func(s *Snapshot) {
+			s.ControlPlane.Namespace, s.VirtualServers[0].Name = "shop", v1alpha1.ControlPlaneName
+		}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).WithPort(123, v1alpha1.ProtocolUDP).WithRealServers(own).Object())
+			tc.change(&s)
+			s.LocalNode.Reach = func(addr netip.Addr) (Reach, bool) { return Reach{Link: "eth0", Local: addr.String() == own}, true }
+			if got := mustPlan(t, s).DummyUp; got != tc.want {
+				t.Errorf("DummyUp = %t, want %t", got, tc.want)
+			}
+		})
+	}
+}

@@ -78,6 +78,7 @@ func (d *Desired) add(vs *parsed.VirtualServer, res *resolver) {
 	service.Scheduler, _ = schedulerFor(vs, candidates)
 	sorry, problem := res.sorryServer(vs)
 	qualifiers, local := s.qualifiers(vs, marked), res.servesLocally(candidates, sorry)
+	d.DummyUp = d.DummyUp || res.needsDummyUp(vs, candidates, sorry)
 	for _, ports := range vs.PortGroups() {
 		first := ports[0]
 		key := netstate.ServiceKey{Key: s.Key, Protocol: first.Protocol, Port: first.Number, Marked: marked || first.Fixed || s.schedulesOnlySYN(vs, first.Protocol)}

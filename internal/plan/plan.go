@@ -117,6 +117,9 @@ type Desired struct {
 	RackNetwork netip.Prefix
 	// Holders are the nodes that report the API server's VIP as their own address. They may be dead.
 	Holders []string
+	// DummyUp means that a program on this node may need netstate.DummyLink to be up. The checkpoint can omit it,
+	// because the device then stays up until a reboot, which also clears the checkpoint.
+	DummyUp bool
 }
 
 // Stored is everything that a director needs to keep working without the API server. The checkpoint has all of it.

@@ -27,6 +27,7 @@ const (
 	hasReports
 	hasEjectable
 	hasLinks
+	needsDummyUp
 	hasNodes
 	hasEgress
 	hasTranslation
@@ -72,6 +73,7 @@ func (e *entry) summarize() summary {
 		}
 		s.has[hasLimitedTCP] = e.desired.State.BlocksSloppyMode(netstate.TCP)
 		s.has[hasLimitedSCTP] = e.desired.State.BlocksSloppyMode(netstate.SCTP)
+		s.has[needsDummyUp] = e.desired.DummyUp
 		s.has[hasEgress] = len(e.desired.Egress) > 0
 		s.has[hasLinks], s.has[hasNodes] = len(e.desired.Links) > 0, len(e.desired.Nodes) > 0
 	}

@@ -113,6 +113,13 @@ func (s *Store) Links() (links []string) {
 	return links
 }
 
+// DummyUp reports whether any planned or leaving key has Desired.DummyUp.
+func (s *Store) DummyUp() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.index.any(needsDummyUp)
+}
+
 // Nodes returns the union of the Desired.Nodes of all planned and leaving keys.
 func (s *Store) Nodes() map[netip.Addr]netip.Addr {
 	nodes := map[netip.Addr]netip.Addr{}

@@ -25,10 +25,10 @@ const StartingValues = network.BinDir + "/values.yaml"
 // one names their directory in the guest.
 var debianPrograms = map[string][]string{
 	"keepalived": {"/usr/sbin/keepalived"}, "prometheus": {"/usr/bin/prometheus"}, "vsftpd": {"/usr/sbin/vsftpd"},
-	"haproxy": {"/usr/sbin/haproxy"}, "bird2": {"/usr/sbin/bird", "birdc"},
+	"haproxy": {"/usr/sbin/haproxy"}, "bird2": {"/usr/sbin/bird", "birdc"}, "ntpsec": {"/usr/sbin/ntpd"},
 }
 
-// Debian returns the command line that runs bird, haproxy, keepalived, prometheus or vsftpd in the guest.
+// Debian returns the command line that runs bird, haproxy, keepalived, ntpd, prometheus or vsftpd in the guest.
 func Debian(program string, args ...string) []string {
 	return append(machine.BundleCommand(filepath.Join(network.BinDir, program), program), args...)
 }

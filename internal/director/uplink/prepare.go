@@ -66,7 +66,9 @@ type PreparerConfig struct {
 	Worker Worker
 	// PlannedLinks is programmer.Store.Links.
 	PlannedLinks func() []string
-	Plans        Plans
+	// DummyUp is programmer.Store.DummyUp.
+	DummyUp func() bool
+	Plans   Plans
 	// ServerLinks lists the interfaces through which the previous process reached real servers.
 	ServerLinks []string
 	// Sloppy returns the desired sloppy mode, and whether it has been applied.
@@ -87,9 +89,10 @@ type Preparer struct {
 	recheck, reset wakeup.Signal
 	// serverLinks lists the prepared interfaces other than the announcement interface.
 	serverLinks []string
-	// placement and addresses are those of the last attempt.
+	// placement, addresses and dummyUp are those of the last attempt.
 	placement *netstate.Placement
 	addresses []netip.Prefix
+	dummyUp   bool
 }
 
 // NewPreparer returns a Preparer.
@@ -97,7 +100,7 @@ func NewPreparer(env *state.Env, cfg PreparerConfig) *Preparer {
 	return &Preparer{env: env, cfg: cfg, recheck: wakeup.NewSignal(), reset: wakeup.NewSignal(), serverLinks: cfg.ServerLinks}
 }
 
-// Recheck prepares the node again if the sloppy mode, the placement, the addresses or the interfaces to real servers changed.
+// Recheck prepares the node again if the sloppy mode, the placement, the addresses or the interfaces that real servers need changed.
 func (p *Preparer) Recheck() { p.recheck.Notify() }
 
 // Reset prepares the node again and audits all VIPs, because kernel state was lost.
@@ -163,6 +166,9 @@ func (p *Preparer) wait(ctx context.Context, delay time.Duration) (deleted bool)
 			if _, applied := p.cfg.Sloppy(); !applied || p.placement != p.env.View().Placement || !slices.Equal(p.addresses, p.linkAddresses()) {
 				return false
 			}
+			if p.dummyUp != p.cfg.DummyUp() {
+				return false
+			}
 		}
 	}
 }
@@ -190,6 +196,7 @@ func (p *Preparer) desiredLinks(previous []string) []string {
 func (p *Preparer) prepare(ctx context.Context, pool state.Pool) (kernel.Facts, error) {
 	p.placement = p.env.View().Placement
 	p.addresses = p.linkAddresses()
+	p.dummyUp = p.cfg.DummyUp()
 	facts, err := p.cfg.Kernel.Facts(ctx)
 	if err != nil {
 		return kernel.Facts{}, fmt.Errorf("inspecting the node: %w", err)
@@ -210,7 +217,7 @@ func (p *Preparer) prepare(ctx context.Context, pool state.Pool) (kernel.Facts, 
 	node := netstate.Node{
 		Interface: view.Primary().Interface, Secondary: p.placement.Secondary.Links(),
 		Guard: pool.Guard, Timeouts: pool.Timeouts, KeepTemplates: pool.KeepTemplates,
-		Links: links, Sloppy: sloppy, Racks: pool.BGP.HasRacks(),
+		Links: links, Sloppy: sloppy, Racks: pool.BGP.HasRacks(), DummyUp: p.dummyUp,
 	}
 	if err := p.cfg.Kernel.Prepare(ctx, node); err != nil {
 		return facts, fmt.Errorf("preparing the node: %w", err)

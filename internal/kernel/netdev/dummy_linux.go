@@ -15,10 +15,10 @@ import (
 
 var moduleDummy = kmod.Missing{Name: "dummy", Feature: "the device that holds the VIPs: the director forwards nothing"}
 
-// EnsureDummy creates netstate.DummyLink and leaves it down. Its addresses are local all the same, but
-// programs that list the node's addresses, such as `hostname -I`, skip them.
-// A device that is up, as earlier versions left it, stays up, because setting it down removes its IPv6 addresses.
-func (l *Links) EnsureDummy() error {
+// EnsureDummy creates netstate.DummyLink, and sets it up only on request. The addresses of a device that is down
+// are local all the same, but programs that list the node's addresses, such as `hostname -I`, skip them.
+// A device that is up stays up, because setting it down removes its IPv6 addresses.
+func (l *Links) EnsureDummy(up bool) error {
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name = netstate.DummyLink
 	if err := l.Add(&netlink.Dummy{LinkAttrs: attrs}, moduleDummy); err != nil {
@@ -30,6 +30,12 @@ func (l *Links) EnsureDummy() error {
 	}
 	if link.Type() != "dummy" {
 		return fmt.Errorf("%w: the interface exists and is a %s", netns.ErrUnsupported, link.Type())
+	}
+	if !up || isUp(link) {
+		return nil
+	}
+	if err := l.ns.Route.LinkSetUp(link); err != nil {
+		return fmt.Errorf("setting the interface up: %w", err)
 	}
 	return nil
 }
