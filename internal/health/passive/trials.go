@@ -15,8 +15,10 @@ import (
 const (
 	// firstTimeout and maxTimeout are the limits of that timeout.
 	firstTimeout, maxTimeout = 30 * time.Second, 10 * time.Minute
-	// minTrial is how long clients can reach a pod before it is ejected again.
-	minTrial = 500 * time.Millisecond
+	// minTrial and maxTrial limit how long clients can reach a pod before it is ejected again.
+	minTrial, maxTrial = 500 * time.Millisecond, 10 * time.Second
+	// waitMultiplier multiplies the time without a handshake before a trial to get the time that the trial waits for one.
+	waitMultiplier = 4
 	// trialRetention is how long after a trial a pod that is in service starts over with firstTimeout.
 	trialRetention = 10 * time.Minute
 )
@@ -42,10 +44,15 @@ func (t trials) begin(pod ejection.Server) {
 }
 
 // undecided reports whether a pod on trial has not had its chance yet, given the time of another server's latest
-// handshake. Refused clients raise a suspicion at once, whereas admitted clients may be rare.
+// handshake. Refused clients raise a suspicion at once, whereas admitted clients may be rare. The wait is limited,
+// because a scheduler such as wlc or mh can send all clients to the pod, so that no other server completes a handshake.
 func (t trials) undecided(pod netstate.DestinationKey, otherCompleted time.Time) bool {
 	latest, found := t[pod]
-	return found && otherCompleted.Before(latest.began.Add(minTrial))
+	if !found || !otherCompleted.Before(latest.began.Add(minTrial)) {
+		return false
+	}
+	quiet := max(0, latest.began.Sub(otherCompleted))
+	return time.Since(latest.began) < min(minTrial+waitMultiplier*quiet, maxTrial)
 }
 
 // forgetTrials drops the trials of pods that are gone or have recovered.

@@ -177,3 +177,33 @@ func TestEjectionOfAPodEndsWithoutTraffic(t *testing.T) {
 		f.after(time.Hour)
 	})
 }
+
+// The scheduler wlc prefers a returned pod, which has no connections, and mh returns a reverse proxy to its previous pod.
+// No other pod then completes a handshake.
+func TestDeadPodThatAttractsAllClientsIsEjectedAgain(t *testing.T) {
+	for interval, limit := range map[time.Duration]time.Duration{100 * time.Millisecond: 3 * time.Second, 7 * time.Second: 12 * time.Second} {
+		for _, failure := range []behavior{dead, silent} {
+			withPods(t, 2, func(f *farm) {
+				f.set(failure, 0)
+				f.after(time.Second, 0)
+				f.locked(func() { f.admitted = []time.Time{{}, time.Now()} })
+				var outage, longest time.Duration
+				for elapsed := time.Duration(0); elapsed < 20*time.Minute; elapsed += busyInterval {
+					time.Sleep(busyInterval)
+					if !f.isEjected(0) {
+						outage += busyInterval
+						longest = max(longest, outage)
+						continue
+					}
+					outage = 0
+					if elapsed%interval == 0 {
+						f.locked(func() { f.admitted[1] = time.Now() })
+					}
+				}
+				if longest > limit {
+					f.t.Errorf("with a client every %s, the dead pod got all of them for %s, want at most %s", interval, longest, limit)
+				}
+			})
+		}
+	}
+}
