@@ -15,6 +15,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/peerprobe"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/selfcheck"
+	"github.com/lvs-operator/lvs-operator/internal/director/evidence/tunnels"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/vipcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
 	"github.com/lvs-operator/lvs-operator/internal/director/observe/portcheck"
@@ -93,6 +94,7 @@ type Network struct {
 type Handshakes interface {
 	passive.Kernel
 	portcheck.Kernel
+	tunnels.Kernel
 }
 
 // Cluster answers questions about the objects in the API server. Only ListDesired may wait for it.

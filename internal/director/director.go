@@ -26,6 +26,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director/attract/bgproutes"
+	"github.com/lvs-operator/lvs-operator/internal/director/evidence/tunnels"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/vipcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/observe/portcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
@@ -51,6 +52,7 @@ type shared struct {
 	cfg         Config
 	peers       peers.Registry
 	checks      vipcheck.Checks
+	tunnels     *tunnels.Checker
 	checkpoints *checkpoint.Store
 	metrics     *metrics
 	// passwords are those of BGP peers. They are nil until they are known.
@@ -108,6 +110,8 @@ func New(cfg Config) *Director {
 	}
 	checkers := health.Standard()
 	checkers[health.VIP] = &d.checks
+	d.tunnels = tunnels.New(tunnels.Config{VIP: d.tunneledVIP, Probe: d.checks.Tunnel, Log: cfg.Log})
+	checkers[health.Tunnel] = d.tunnels
 	if cfg.APIServerCheck != nil {
 		checkers[health.APIServer] = cfg.APIServerCheck
 	}

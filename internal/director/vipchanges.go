@@ -38,7 +38,23 @@ func (d pipelineOwner) NodeOf(mac ethernet.MAC) string { return d.peers.Snapshot
 
 func (d pipelineOwner) OwnAddresses() []netip.Addr { return d.Local().Own }
 
-func (d pipelineOwner) PollHandshakes() bool { return d.Ports.Poll(d.cfg.Network.Handshakes) }
+func (d pipelineOwner) PollHandshakes() bool {
+	checksPorts := d.Ports.Poll(d.cfg.Network.Handshakes)
+	return d.tunnels.Poll(d.cfg.Network.Handshakes) || checksPorts
+}
+
+// tunneledVIP implements tunnels.Config.VIP.
+func (d *Director) tunneledVIP(node, previous netip.Addr) (netip.Addr, bool) {
+	if desired, _ := d.Plans.Store.Plan(netstate.Key{Addr: previous}); desired.ChecksTunnel(node) {
+		return previous, true
+	}
+	for _, desired := range d.Plans.Store.Plans() {
+		if desired.ChecksTunnel(node) {
+			return desired.Key.Addr, true
+		}
+	}
+	return netip.Addr{}, false
+}
 
 func (d pipelineOwner) PeerStatuses(desired plan.Desired) programmer.PeerStatuses {
 	if s := d.current(); s != nil {

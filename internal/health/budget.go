@@ -31,7 +31,7 @@ type cost struct {
 
 func costOf(target Target) cost {
 	switch {
-	case target.Type.checksNode():
+	case target.Type.ChecksNode():
 		return cost{slots: 1}
 	case target.Type == GRPC:
 		return cost{slots: 4, spacing: time.Millisecond}

@@ -20,7 +20,7 @@ func redact(kind Type, err error) string {
 	switch {
 	case errors.As(err, &classified):
 		return classified.summary
-	case kind.checksNode(), kind == VIP, kind == ICMP, errors.Is(err, ErrInconclusive), errors.As(err, new(syscall.Errno)):
+	case kind.ChecksNode(), kind == VIP, kind == ICMP, errors.Is(err, ErrInconclusive), errors.As(err, new(syscall.Errno)):
 		return err.Error()
 	default:
 		return "unexpected response"

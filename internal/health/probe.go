@@ -28,6 +28,8 @@ const (
 	Node Type = "Node"
 	// RemoteNode is like Node, for a node behind a router.
 	RemoteNode Type = "RemoteNode"
+	// Tunnel checks that clients get replies through the tunnel to a node behind a router.
+	Tunnel Type = "Tunnel"
 	// APIServer has no standard Checker, because it needs the process's credentials.
 	APIServer Type = "APIServer"
 	// VIP also stands for a TCP check with the target VirtualAddress. It connects to the VIP on one real server,
@@ -39,8 +41,8 @@ const (
 // Portless reports whether checks of this type probe a host instead of a port.
 func (t Type) Portless() bool { return t == ICMP }
 
-// checksNode reports whether the check is one that the operator adds for a node, not one of a tenant.
-func (t Type) checksNode() bool { return t == Node || t == RemoteNode }
+// ChecksNode reports whether the check is one that the operator adds for a node, not one of a tenant.
+func (t Type) ChecksNode() bool { return t == Node || t == RemoteNode || t == Tunnel }
 
 // Probe is one check of one address. It is comparable. A probe that replaces another with the same
 // Target inherits its state.

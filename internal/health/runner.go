@@ -73,7 +73,7 @@ func (s *Scheduler) submit(r *runner) {
 	defer s.mu.Unlock()
 	switch {
 	case r.stopped:
-	case r.probe.Target.Type.checksNode():
+	case r.probe.Target.Type.ChecksNode():
 		s.nodes.submit(&r.task, []string{""})
 	default:
 		s.tenants.submit(&r.task, r.payers.namespaces)
@@ -89,7 +89,7 @@ func (s *Scheduler) stop(r *runner) {
 	if len(s.byNode[addr]) == 0 {
 		delete(s.byNode, addr)
 	}
-	if r.probe.Target.Type.checksNode() {
+	if r.probe.Target.Type.ChecksNode() {
 		s.nodes.withdraw(&r.task)
 	} else {
 		s.tenants.withdraw(&r.task)

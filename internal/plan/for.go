@@ -142,7 +142,9 @@ func (d *Desired) addDestinations(
 		if candidate.unready != "" {
 			d.Unready[key] = candidate.unready
 		}
-		if checks := append(res.checksOfPorts(vs, candidate, key, ports), res.nodeChecks(vs, candidate)...); len(checks) > 0 {
+		checks := append(res.checksOfPorts(vs, candidate, key, ports), res.nodeChecks(vs, candidate)...)
+		checks = append(checks, res.tunnelChecks(vs, candidate, service.Protocol)...)
+		if len(checks) > 0 {
 			d.Checks[key] = checks
 		}
 	}

@@ -41,7 +41,7 @@ func (d Desired) failsOnlyUserChecks(key netstate.DestinationKey, statusOf func(
 		return false
 	}
 	for _, check := range d.Checks[key] {
-		if kind := check.Probe.Target.Type; (kind == health.Node || kind == health.RemoteNode) && statusOf(check.Probe) == health.Down {
+		if check.Probe.Target.Type.ChecksNode() && statusOf(check.Probe) == health.Down {
 			return false
 		}
 	}
@@ -68,7 +68,8 @@ func (e *evaluation) keepSuspects(conditions map[netstate.DestinationKey]conditi
 		if condition != down || served[key.Service] {
 			continue
 		}
-		if status, _ := e.desired.CombinedHealth(key, confirmedStatus); status == health.Up {
+		// The check of a node that drops its probes never has a result.
+		if status, initiallyUp := e.desired.CombinedHealth(key, confirmedStatus); status == health.Up || initiallyUp {
 			conditions[key] = up
 		}
 	}

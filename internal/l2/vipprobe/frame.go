@@ -39,8 +39,8 @@ type segment struct {
 	from, to       netip.AddrPort
 	seq, ack       uint32
 	flags          byte
-	// forwarded lowers the hop limit by one.
-	forwarded bool
+	// forwarded lowers the hop limit by one, and lastHop sets it to 1.
+	forwarded, lastHop bool
 }
 
 // SYN returns the TCP header that opens a connection, for a raw IP socket.
@@ -78,6 +78,9 @@ func (s segment) marshal() []byte {
 	hops := byte(hopLimit)
 	if s.forwarded {
 		hops--
+	}
+	if s.lastHop {
+		hops = 1
 	}
 	if s.to.Addr().Is6() {
 		header := make([]byte, ipv6Len)

@@ -66,11 +66,22 @@ func AfterDNAT(namespace nft.Namespace, table *nftables.Table, isPod PodMatcher)
 
 // Waiting returns the paths that have completed no handshake since a SYN, with the age of that SYN.
 // The age starts over after 3 s. It omits a family in which the last call of Completed found nothing.
-func (o *Observer) Waiting() (map[netstate.Path]time.Duration, error) { return o.read(waiting) }
+func (o *Observer) Waiting() (map[netstate.Path]time.Duration, error) {
+	return o.read(waiting, o.isRecent)
+}
+
+// AllWaiting is Waiting for both families, which costs more.
+func (o *Observer) AllWaiting() (map[netstate.Path]time.Duration, error) {
+	return o.read(waiting, func(nft.Family) bool { return true })
+}
 
 // Completed returns the paths that have completed a handshake within the last minute, with the age
 // of the latest one.
-func (o *Observer) Completed() (map[netstate.Path]time.Duration, error) { return o.read(completed) }
+func (o *Observer) Completed() (map[netstate.Path]time.Duration, error) {
+	return o.read(completed, o.isRecent)
+}
+
+func (o *Observer) isRecent(f nft.Family) bool { return slices.Contains(o.recent, byte(f.TableFamily)) }
 
 // Stop ends the recording until the next read.
 func (o *Observer) Stop() error {
@@ -105,7 +116,7 @@ func (o *Observer) ensureInstalled() error {
 	return nil
 }
 
-func (o *Observer) read(s set) (map[netstate.Path]time.Duration, error) {
+func (o *Observer) read(s set, wanted func(nft.Family) bool) (map[netstate.Path]time.Duration, error) {
 	if err := o.ensureInstalled(); err != nil {
 		return nil, err
 	}
@@ -119,7 +130,7 @@ func (o *Observer) read(s set) (map[netstate.Path]time.Duration, error) {
 	}
 	ages := map[netstate.Path]time.Duration{}
 	for _, f := range nft.Families {
-		if !slices.Contains(o.recent, byte(f.TableFamily)) {
+		if !wanted(f) {
 			continue
 		}
 		if err := o.dump(s.of(f), func(attributes []byte) { decodeElements(attributes, f, s.timeout, ages) }); err != nil {

@@ -55,6 +55,19 @@ func (c *Checks) linkTo(host netip.Addr) *Link {
 	return nil
 }
 
+// Tunnel is vipprobe.Prober.Tunnel on the link of the VIP.
+func (c *Checks) Tunnel(ctx context.Context, node, vip netip.Addr) (answered bool, err error) {
+	link := c.linkTo(vip)
+	if link == nil {
+		return false, errNoLink
+	}
+	origin, ready := link.Origin()
+	if !ready {
+		return false, errNoLink
+	}
+	return origin.Tunnel(ctx, node, vip)
+}
+
 // Check implements health.Checker. It connects to the VIP on one real server, with the frames that direct routing
 // sends. It detects a server that lacks the VIP on lo or does not listen on it.
 func (c *Checks) Check(ctx context.Context, target health.Target) (health.Feedback, error) {

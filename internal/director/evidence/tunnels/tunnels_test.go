@@ -1,0 +1,131 @@
+package tunnels
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+var node, vip = netip.MustParseAddr("198.51.100.31"), netip.MustParseAddr("192.0.2.1")
+
+// phase is how the network behaves for some time.
+type phase struct {
+	length time.Duration
+	// answers and err are the result of a probe.
+	answers bool
+	err     error
+	// Every second, a client completes a handshake with the node, or one has been waiting for waits.
+	completes bool
+	waits     time.Duration
+	// broken is the expected result at the end. If it is the same as before, it must hold throughout.
+	broken bool
+}
+
+type network struct {
+	phase
+
+	completedAt time.Time
+	reads       int
+}
+
+func pathTo(port uint16) netstate.Path {
+	return netstate.Path{To: netip.AddrPortFrom(vip, port), Via: node}
+}
+
+// Completed and AllWaiting also have the traffic of another node, and the SYN of a probe.
+func (n *network) Completed() (map[netstate.Path]time.Duration, error) {
+	n.reads++
+	ages := map[netstate.Path]time.Duration{{To: pathTo(80).To, Via: node.Next()}: 0}
+	if age := time.Since(n.completedAt); age < time.Minute {
+		ages[pathTo(443)] = age
+	}
+	return ages, nil
+}
+
+func (n *network) AllWaiting() (map[netstate.Path]time.Duration, error) {
+	ages := map[netstate.Path]time.Duration{pathTo(netstate.DeliveryProbePort): time.Second, {To: pathTo(80).To, Via: node.Next()}: time.Second}
+	if n.waits > 0 {
+		ages[pathTo(80)] = n.waits
+	}
+	return ages, nil
+}
+
+func (n *network) run(t *testing.T, phases []phase) {
+	checker := New(Config{
+		VIP:   func(_, _ netip.Addr) (netip.Addr, bool) { return vip, true },
+		Probe: func(context.Context, netip.Addr, netip.Addr) (bool, error) { return n.answers, n.err },
+		Log:   slog.New(slog.DiscardHandler),
+	})
+	var broken bool
+	for i, p := range phases {
+		n.phase = p
+		steady := broken == p.broken
+		for start := time.Now(); time.Since(start) < p.length; time.Sleep(time.Second) {
+			if p.completes {
+				n.completedAt = time.Now()
+			}
+			checker.Poll(n)
+			_, err := checker.Check(t.Context(), health.Target{Type: health.Tunnel, Addr: node})
+			if _, broken = errors.AsType[health.UnconfirmedError](err); !broken && err != nil {
+				t.Fatalf("phase %d: %v is not an unconfirmed failure", i+1, err)
+			}
+			if steady && broken != p.broken {
+				t.Fatalf("phase %d: broken changed to %t after %s", i+1, broken, time.Since(start))
+			}
+		}
+		if broken != p.broken {
+			t.Fatalf("after phase %d, broken is %t", i+1, broken)
+		}
+	}
+}
+
+func TestChecker(t *testing.T) {
+	const second, minute, hour = time.Second, time.Minute, time.Hour
+	fails := phase{length: 10 * second, waits: second, broken: true}
+	for name, phases := range map[string][]phase{
+		"a VPN, which is then repaired": {fails, {length: 5 * minute, broken: true}, {length: 6 * second, answers: true}},
+		"a standby takes over":          {{length: hour}, fails},
+		"a tunnel breaks": {
+			{length: minute + second, answers: true, completes: true}, {length: 45 * second, waits: second, broken: true},
+		},
+		"rare clients":                       {{length: minute}, {length: second, waits: second}, {length: hour}, {length: second, waits: second, broken: true}},
+		"no route":                           {{length: 10 * second, err: vipprobe.ErrNoRoute, broken: true}, {length: hour, err: vipprobe.ErrNoRoute, broken: true}},
+		"the only node keeps failing":        {fails, {length: hour, waits: second, broken: true}},
+		"the only node completes handshakes": {fails, {length: second, completes: true}},
+		"a scan or a policy":                 {{length: hour, answers: true, waits: second}},
+		"a scan, and two lost probes": {
+			{length: 30 * second, answers: true, waits: second}, {length: 2 * second, waits: second}, {length: minute, answers: true, waits: second},
+		},
+		"a scan, and no probe can be sent":   {{length: hour, err: errors.New("no socket"), waits: second}},
+		"a firewall, and handshakes pending": {{length: hour, waits: 100 * time.Millisecond}},
+		"a firewall, and a flood":            {{length: 4 * second, waits: second}, {length: hour, waits: second, completes: true}},
+		"a firewall, and a night of scans":   {{length: 5 * second, completes: true}, {length: 12 * hour, waits: second}},
+		"a firewall, and a scan before any client": {
+			fails, {length: 9 * minute, broken: true}, {length: 2 * minute}, {length: minute, completes: true}, {length: hour, waits: second},
+		},
+		"trials become rarer": {
+			fails, {length: 11 * minute}, fails, {length: 19 * minute, broken: true}, {length: 2 * minute},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { new(network).run(t, phases) })
+		})
+	}
+}
+
+func TestWorkingTunnelCausesNoReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var n network
+		if n.run(t, []phase{{length: time.Minute, answers: true, completes: true}}); n.reads > 0 {
+			t.Errorf("the handshakes were read %d times", n.reads)
+		}
+	})
+}

@@ -1,0 +1,52 @@
+package plan
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/forwarding"
+	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
+)
+
+// tunnelSchedule needs only one failure, because the check reports the result of several probes. Most attempts send none.
+var tunnelSchedule = health.Schedule{
+	Interval: time.Second, Timeout: time.Second, RetryInterval: time.Second, FailureThreshold: 1, SuccessThreshold: 1,
+}
+
+// tunnelChecks returns the check of the tunnel to a delivered pod's node, if it has one. Its name is that of the node.
+//
+// The check uses the handshakes of clients, so it is part of passive failure detection. A pool with racks has none,
+// because a tunnel may end on another director there, whose guard drops the probe.
+func (r *resolver) tunnelChecks(vs *parsed.VirtualServer, c *candidate, protocol netstate.Protocol) []Check {
+	tunneled := c.method == forwarding.NodeTunnel && c.node.IsValid() && !c.delivery.IsValid()
+	if !tunneled || !r.snapshot.ejects(vs) || !r.snapshot.Nodes[c.pod.Node].DeliveryProbe {
+		return nil
+	}
+	// Only new connections are known to fail, so open ones stay where weight 0 is enough to move the clients.
+	onFailure := v1alpha1.OnFailureQuiesce
+	if protocol == netstate.UDP || refusesAtZero(vs.Service) || r.snapshot.persistsAtZero(vs.Service) {
+		onFailure = v1alpha1.OnFailureRemove
+	}
+	probe := health.Probe{Target: health.Target{Type: health.Tunnel, Addr: c.node}, Schedule: tunnelSchedule}
+	return []Check{{Name: c.pod.Node, InitiallyUp: true, Probe: probe, OnFailure: onFailure}}
+}
+
+// persistsAtZero reports whether a service's clients keep returning to a server at weight 0.
+func (s *Snapshot) persistsAtZero(service netstate.Service) bool {
+	return service.Persistence > 0 && s.Pool != nil && s.Pool.Spec.IPVS.PersistenceAtZeroWeight == v1alpha1.PersistenceAtZeroWeightKeep
+}
+
+// ChecksTunnel reports whether the plan has a check of the tunnel to a node.
+func (d Desired) ChecksTunnel(node netip.Addr) bool {
+	isTunnel := func(check Check) bool { return check.Probe.Target.Type == health.Tunnel }
+	for key, pod := range d.Delivered {
+		if pod.By == node && slices.ContainsFunc(d.Checks[key], isTunnel) {
+			return true
+		}
+	}
+	return false
+}
