@@ -88,6 +88,10 @@ const (
 	// ReasonChecksOverruled means that all real servers of a port fail their health checks, but
 	// stay in service because of whenAllFail.
 	ReasonChecksOverruled = "ChecksOverruled"
+
+	// ReasonTunnelBroken means that neither clients nor probes get a reply through the tunnel to a node
+	// behind a router. The condition is False if a port has no real server elsewhere.
+	ReasonTunnelBroken = "TunnelBroken"
 )
 
 // Reasons for a VirtualServer condition that is Unknown.

@@ -98,7 +98,7 @@ func conditionEvent(condition metav1.Condition) Event {
 // warns reports whether a condition describes a problem although it is True.
 func warns(condition metav1.Condition) bool {
 	switch condition.Reason {
-	case v1alpha1.ReasonChecksOverruled, v1alpha1.ReasonLocalClientsFiltered, v1alpha1.ReasonPossiblyFiltered:
+	case v1alpha1.ReasonChecksOverruled, v1alpha1.ReasonLocalClientsFiltered, v1alpha1.ReasonPossiblyFiltered, v1alpha1.ReasonTunnelBroken:
 		return true
 	default:
 		return false

@@ -15,8 +15,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
-// nodeCheckName is not a valid name in the API, so it cannot collide with a user's check.
-const nodeCheckName = "(node)"
+// These are not valid names in the API, so they cannot collide with a user's check.
+const nodeCheckName, tunnelCheckName = "(node)", "(tunnel)"
 
 // Ports describes each port of a VIP, sorted and without traffic. Servers get their states by the
 // same rules as in a VirtualServer's status.
@@ -95,7 +95,7 @@ func plannedServer(in Outcome, address Address, key netstate.DestinationKey) tel
 		State: string(observed.state), Reason: observed.reason, Weight: found.weight,
 	}
 	if state.state != v1alpha1.RealServerDisabled {
-		server.Cause = cmp.Or(found.server.Reason, found.broken.Reason)
+		server.Cause = cmp.Or(found.server.Reason, found.broken.Reason, found.tunnel.Reason)
 		server.Command = address.Broken[key].Command
 	}
 	if pod, delivered := address.Desired.Delivered[key]; delivered {
@@ -108,7 +108,9 @@ func plannedServer(in Outcome, address Address, key netstate.DestinationKey) tel
 		server.Method = method.String()
 	}
 	for _, check := range address.Desired.Checks[key] {
-		if kind := check.Probe.Target.Type; kind == health.Node || kind == health.RemoteNode {
+		if kind := check.Probe.Target.Type; kind == health.Tunnel {
+			check.Name = tunnelCheckName
+		} else if kind.ChecksNode() {
 			check.Name = nodeCheckName
 		}
 		// With several ports, a check without a port of its own runs once for each.

@@ -27,6 +27,8 @@ type survey struct {
 	order []netstate.ServiceKey
 	// broken is the first destinationState.broken.
 	broken Failure
+	// usedTunnel is the first destinationState.tunnel of a server that still gets connections, and avoidedTunnel that of any other.
+	usedTunnel, avoidedTunnel Failure
 }
 
 // destinationState is the state of one real server in one service.
@@ -41,6 +43,8 @@ type destinationState struct {
 	weight uint32
 	// broken is why the connections that it gets fail.
 	broken Failure
+	// tunnel is set if it is down because of the tunnel to its node.
+	tunnel Failure
 }
 
 func (s destinationState) excluded() Failure { return Failure{s.server.Reason, s.server.Message} }
@@ -71,6 +75,7 @@ func newSurvey(in Outcome) survey {
 				id := s.serverOf(key)
 				found := inspect(in, address, key, s.listed[id])
 				s.broken = cmp.Or(s.broken, found.broken)
+				s.addTunnel(found)
 				t.count(key.Addr, found)
 				s.at(id).add(found, t)
 			}
@@ -173,6 +178,10 @@ func inspect(in Outcome, address Address, key netstate.DestinationKey, listed pl
 	}
 	found.weight = address.State.Destinations[key].Weight
 	found.health, found.detail = healthOf(in, address.Desired.Checks[key])
+	found.tunnel = brokenTunnel(in, address.Desired.Checks[key])
+	if found.tunnel.isSet() {
+		found.detail.reason = found.tunnel.String()
+	}
 	if e, ejected := address.Ejected[key]; ejected && found.health != health.Down {
 		found.health = health.Down
 		found.detail = observation{reason: EjectedReason(e.Cause), since: e.Since}
@@ -237,7 +246,7 @@ func (p *serverState) add(found destinationState, t *serviceSummary) {
 	}
 	p.mergeHealth(found.health, found.detail)
 	p.included++
-	if found.weight > 0 && !found.broken.isSet() {
+	if found.weight > 0 && !found.broken.isSet() && !found.tunnel.isSet() {
 		p.active++
 	} else if found.health == health.Up && found.enabled() && t.sorryActive() {
 		p.sorry = t.sorry
@@ -354,7 +363,7 @@ func checkName(check plan.Check) string {
 	if target.Type == health.Node && target.Port != 0 {
 		return "the check of the host"
 	}
-	if target.Type == health.Node || target.Type == health.RemoteNode {
+	if target.Type.ChecksNode() {
 		return "the check of its node " + target.Addr.String()
 	}
 	if target.Type == health.VIP {

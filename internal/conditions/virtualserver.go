@@ -104,7 +104,7 @@ func VirtualServer(in Outcome) v1alpha1.VirtualServerStatus {
 	if dropped := cmp.Or(in.dropped(), survey.broken); dropped.isSet() && ready.status == metav1.ConditionTrue {
 		ready = notReady(dropped.Reason, dropped.Message)
 	}
-	ready = in.withFilters(ready)
+	ready = survey.withTunnels(in.withFilters(ready), vs)
 	// helm --wait must not wait for Ready if the next step is the user's.
 	prepared := in.ControlPlane && set.handoverReady(in).Status == metav1.ConditionTrue
 	if !prepared || accepted.Status == metav1.ConditionTrue {
