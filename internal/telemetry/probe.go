@@ -75,6 +75,9 @@ type ServerProbe struct {
 	// to the same packet for another port: even a reset shows that the server has the VIP.
 	VIP       Reply `json:"vip,omitempty"`
 	OtherPort Reply `json:"otherPort,omitempty"`
+	// Tunnel is the reply to a probe through the tunnel to a node. Its rules answer with a reset, so a working
+	// tunnel yields Refused. Directors up to 0.8.0 omit it.
+	Tunnel Reply `json:"tunnel,omitempty"`
 	// Routed counts the recent connections of clients outside the director's L2 network.
 	Routed Handshakes `json:"routed,omitzero"`
 	// OnLink counts those of the other clients, except directors. Directors up to 0.6.0 omit it.

@@ -162,9 +162,10 @@ func gather(ctx context.Context, c Cluster, state *cluster.State, selected []*ev
 // follow evaluates the steps in the order of a packet's path.
 func (e *evidence) follow() Path {
 	path := Path{Subject: e.port.Name(), AnswersFrom: e.answersFrom()}
+	tunnels, tunnelFails := e.nodeTunnels()
 	omitted := map[string]bool{
 		"routed": !e.usesBGP, "balancing": e.objects.balancing.Status == "",
-		"host port": len(e.objects.hostPorts) == 0, "network": !e.networkDrops(),
+		"host port": len(e.objects.hostPorts) == 0, "network": !e.networkDrops(), "tunnel": !tunnelFails,
 	}
 	for _, step := range []struct {
 		name     string
@@ -178,6 +179,7 @@ func (e *evidence) follow() Path {
 		{"host port", func() finding { return e.capturedByHostPort() }},
 		{"firewall", e.firewall},
 		{"programmed", e.programmed},
+		{"tunnel", func() finding { return tunnels }},
 		{"servers", e.servers},
 		{"network", func() finding { return e.droppedByNetwork() }},
 		{"VIP on server", e.directServers},

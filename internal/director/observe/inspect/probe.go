@@ -23,6 +23,8 @@ const (
 	discardPort = 9
 	// resolveAttempts gives a busy host several times the usual 100 ms to answer ARP or NDP.
 	resolveAttempts = 4
+	// tunnelAttempts tolerates lost packets.
+	tunnelAttempts = 3
 )
 
 // Probe implements export.Source. It takes about 3 s if a server does not reply.
@@ -44,8 +46,14 @@ func (i *Inspector) Probe(ctx context.Context, port telemetry.Port, senders tele
 	}
 	var wg sync.WaitGroup
 	result.Servers = make([]telemetry.ServerProbe, len(servers))
+	desired, _ := i.Director.Plan(port.VIP)
 	for n := range servers {
-		wg.Go(func() { result.Servers[n] = p.server(ctx, &servers[n]) })
+		wg.Go(func() {
+			result.Servers[n] = p.server(ctx, &servers[n])
+			if node := servers[n].Address.Addr(); desired.ChecksTunnel(node) {
+				result.Servers[n].Tunnel = p.tunnel(ctx, node)
+			}
+		})
 	}
 	wg.Go(func() { result.Through = p.through(ctx) })
 	result.ReversePath = p.link.ReversePath(port.Key())
@@ -188,6 +196,19 @@ func (p *prober) server(ctx context.Context, server *telemetry.Server) telemetry
 	}
 	wg.Wait()
 	return result
+}
+
+// tunnel returns the zero Reply if no probe could be sent.
+func (p *prober) tunnel(ctx context.Context, node netip.Addr) telemetry.Reply {
+	for range tunnelAttempts {
+		switch answered, err := p.origin.Tunnel(ctx, node, p.port.VIP); {
+		case answered:
+			return telemetry.Refused
+		case err != nil && !errors.Is(err, vipprobe.ErrNoRoute):
+			return ""
+		}
+	}
+	return telemetry.Silent
 }
 
 // send returns the zero Reply if no SYN could be sent, as for a service that is not TCP.
