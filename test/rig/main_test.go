@@ -20,10 +20,12 @@ const checkpointDelay = 3 * time.Second
 
 func TestMain(m *testing.M) {
 	firstHour := rigtest.SelectsLong("TestFirstHour")
+	vpn := rigtest.SelectsLong("TestVPN")
 	rigtest.Main(m, rigtest.Options{
 		File:      "../released/testdata",
 		Kubectl:   true,
-		KubeProxy: firstHour,
+		KubeProxy: firstHour || vpn,
+		WireGuard: vpn,
 		Plugin:    firstHour,
 		Systemd:   "Systemd|Networkd|NetworkManager|Firewalld|UFW",
 	})

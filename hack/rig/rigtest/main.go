@@ -86,6 +86,8 @@ type Options struct {
 	Plugin bool
 	// SIPp lets the function Debian run sipp.
 	SIPp bool
+	// WireGuard lets it run wg.
+	WireGuard bool
 	// Systemd is a regular expression for the names of the tests that call BootSystemd or StartDHCP. A run
 	// that selects none of them does not download their packages.
 	Systemd string
@@ -206,6 +208,13 @@ func (o Options) addFiles(ctx context.Context, files map[string]string) (err err
 			return err
 		}
 		files["sipp"] = bundle.Dir
+	}
+	if o.WireGuard {
+		bundle, err := machine.UnpackProgram(ctx, tools.Cache, "wireguard-tools", "/usr/bin/wg", os.Stdout)
+		if err != nil {
+			return err
+		}
+		files["wg"] = bundle.Dir
 	}
 	if o.KubeProxy {
 		if files["kube-proxy"], err = tools.KubeProxy(ctx); err != nil {
