@@ -30,6 +30,9 @@ type serviceSummary struct {
 	// gets none), unknown, down, or excluded by reason.
 	active, ready, unknown, down int
 	excluded                     map[string]int
+	// tunnel is the first destinationState.tunnel, and activeInVain counts the active servers that have one.
+	tunnel       Failure
+	activeInVain int
 	// example describes the first excluded server.
 	example string
 	// total is the weight of the enabled servers that are not excluded; up and pending are its
@@ -65,6 +68,10 @@ func (t *serviceSummary) count(addr netip.Addr, found destinationState) {
 	}
 	weight := uint64(found.server.Weight)
 	t.enabled++
+	t.tunnel = cmp.Or(t.tunnel, found.tunnel)
+	if found.tunnel.isSet() && found.weight > 0 {
+		t.activeInVain++
+	}
 	if !found.excluded().isSet() {
 		t.total += weight
 	}

@@ -27,8 +27,6 @@ type survey struct {
 	order []netstate.ServiceKey
 	// broken is the first destinationState.broken.
 	broken Failure
-	// usedTunnel is the first destinationState.tunnel of a server that still gets connections, and avoidedTunnel that of any other.
-	usedTunnel, avoidedTunnel Failure
 }
 
 // destinationState is the state of one real server in one service.
@@ -75,7 +73,6 @@ func newSurvey(in Outcome) survey {
 				id := s.serverOf(key)
 				found := inspect(in, address, key, s.listed[id])
 				s.broken = cmp.Or(s.broken, found.broken)
-				s.addTunnel(found)
 				t.count(key.Addr, found)
 				s.at(id).add(found, t)
 			}
@@ -180,6 +177,7 @@ func inspect(in Outcome, address Address, key netstate.DestinationKey, listed pl
 	found.health, found.detail = healthOf(in, address.Desired.Checks[key])
 	found.tunnel = brokenTunnel(in, address.Desired.Checks[key])
 	if found.tunnel.isSet() {
+		found.health = health.Down
 		found.detail.reason = found.tunnel.String()
 	}
 	if e, ejected := address.Ejected[key]; ejected && found.health != health.Down {

@@ -12,25 +12,19 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// brokenTunnel returns the failure of a destination that is down because of the tunnel to its node, or the zero
-// Failure. The tunnel to a dead node fails too, but is not the cause.
+// brokenTunnel returns the failure of a destination whose node's tunnel is broken or on trial, or the zero Failure.
+// The tunnel to a dead node fails too, so the failure of an earlier check takes precedence.
 func brokenTunnel(in Outcome, checks []plan.Check) Failure {
 	i := slices.IndexFunc(checks, func(check plan.Check) bool { return check.Probe.Target.Type == health.Tunnel })
-	isDown := func(check plan.Check) bool { return in.Report != nil && in.Report(check.Probe).Status == health.Down }
-	if i < 0 || slices.IndexFunc(checks, isDown) != i {
+	fails := func(check plan.Check) bool {
+		report := in.Report(check.Probe)
+		return report.Status == health.Down || report.Feedback.OnTrial
+	}
+	if i < 0 || in.Report == nil || slices.IndexFunc(checks, fails) != i {
 		return Failure{}
 	}
 	return Failure{v1alpha1.ReasonTunnelBroken, fmt.Sprintf(
 		"neither clients nor probes get a reply through the tunnel to node %s (%s)", checks[i].Name, checks[i].Probe.Target.Addr)}
-}
-
-func (s *survey) addTunnel(found destinationState) {
-	switch {
-	case found.weight > 0:
-		s.usedTunnel = cmp.Or(s.usedTunnel, found.tunnel)
-	case found.enabled():
-		s.avoidedTunnel = cmp.Or(s.avoidedTunnel, found.tunnel)
-	}
 }
 
 func tunnelRemedy(vs *v1alpha1.VirtualServer) string {
@@ -42,19 +36,24 @@ func tunnelRemedy(vs *v1alpha1.VirtualServer) string {
 		v1alpha1.AnnotationForwardingMethod + ": ClusterProxy"
 }
 
-// withTunnels adds a broken tunnel to a readiness. That stays True while other servers get all connections.
+// withTunnels adds a broken tunnel to a readiness. That stays True while each port has a working server, also during
+// a trial, so that trials do not change the status.
 func (s survey) withTunnels(ready readiness, vs *v1alpha1.VirtualServer) readiness {
-	failure := cmp.Or(s.usedTunnel, s.avoidedTunnel)
-	message := failure.Message + "; " + tunnelRemedy(vs)
+	var failure Failure
+	for _, service := range s.order {
+		t := s.services[service]
+		if t.active > 0 && t.active == t.activeInVain {
+			return notReady(t.tunnel.Reason, t.tunnel.Message+"; "+tunnelRemedy(vs))
+		}
+		failure = cmp.Or(failure, t.tunnel)
+	}
 	switch {
-	case s.usedTunnel.isSet():
-		return notReady(failure.Reason, message)
 	case !failure.isSet():
 		return ready
 	case ready.reason == v1alpha1.ReasonReady:
-		return readiness{metav1.ConditionTrue, failure.Reason, "only the other nodes get new connections, because " + message}
+		return readiness{metav1.ConditionTrue, failure.Reason, "other nodes serve the clients, but " + failure.Message + "; " + tunnelRemedy(vs)}
 	default:
-		ready.message += "; " + message
+		ready.message += "; " + failure.Message + "; " + tunnelRemedy(vs)
 		return ready
 	}
 }

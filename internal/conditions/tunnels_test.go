@@ -20,11 +20,14 @@ func TestReadyReportsBrokenTunnel(t *testing.T) {
 	for name, tc := range map[string]struct {
 		members []member
 		node    health.Status
+		onTrial bool
 		want    string
 	}{
-		"beside another pod": {[]member{remote, local}, health.Unknown, "True TunnelBroken"},
-		"alone":              {[]member{remote}, health.Up, "False TunnelBroken"},
-		"the node is dead":   {[]member{remote, local}, health.Down, "True Ready"},
+		"beside another pod": {[]member{remote, local}, health.Unknown, false, "True TunnelBroken"},
+		"alone":              {[]member{remote}, health.Up, false, "False TunnelBroken"},
+		"on trial":           {[]member{remote, local}, health.Up, true, "True TunnelBroken"},
+		"alone and on trial": {[]member{remote}, health.Up, true, "False TunnelBroken"},
+		"the node is dead":   {[]member{remote, local}, health.Down, false, "True Ready"},
 	} {
 		f := newFarm(pods("192.168.11.200"))
 		f.vs.Labels = map[string]string{v1alpha1.LabelService: "web"}
@@ -34,11 +37,14 @@ func TestReadyReportsBrokenTunnel(t *testing.T) {
 		node := health.Probe{Target: health.Target{Type: health.RemoteNode, Addr: netip.MustParseAddr("100.64.0.3")}}
 		tunnel := health.Probe{Target: health.Target{Type: health.Tunnel, Addr: node.Target.Addr}}
 		address.Desired.Checks[server] = []plan.Check{{Name: "node", Probe: node}, {Name: "cloud-1", Probe: tunnel}}
-		if len(tc.members) == 1 {
+		if len(tc.members) == 1 || tc.onTrial {
 			address.State.Destinations[server] = netstate.Destination{Method: netstate.TUN, Weight: 1}
 		}
 		others := f.out.Report
 		f.out.Report = func(p health.Probe) health.Report {
+			if p == tunnel && tc.onTrial {
+				return health.Report{Status: health.Up, Feedback: health.Feedback{OnTrial: true}}
+			}
 			if status, found := map[health.Probe]health.Status{node: tc.node, tunnel: health.Down}[p]; found {
 				return health.Report{Status: status}
 			}

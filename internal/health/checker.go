@@ -23,6 +23,8 @@ type Feedback struct {
 	// Weight is the weight that the target requests. It is valid if HasWeight is set.
 	Weight    uint32
 	HasWeight bool
+	// OnTrial means that the target has failed, and passes only so that clients test it again.
+	OnTrial bool
 	// ValidFor postpones the next attempt, for a Checker that calls Scheduler.RecheckNode on a change.
 	ValidFor time.Duration
 }

@@ -31,7 +31,8 @@ type history struct {
 	provenAt time.Time
 	// firstAttempt and lastAttempt span the unanswered SYNs of clients since the last trial.
 	firstAttempt, lastAttempt time.Time
-	trials                    int
+	// trials counts how often the node has got clients again without having shown that it works.
+	trials int
 }
 
 func (h *history) addProbe(answered bool, now time.Time) {
@@ -48,6 +49,7 @@ func (h *history) addProbe(answered bool, now time.Time) {
 func (h *history) addCompletion(at time.Time) {
 	if h.follows(at) && at.After(h.provenAt) {
 		h.provenAt = at
+		h.trials = 0
 		h.firstAttempt, h.lastAttempt = time.Time{}, time.Time{}
 	}
 }

@@ -85,7 +85,7 @@ func (c *Checker) Check(ctx context.Context, target health.Target) (health.Feedb
 	if known.broken() {
 		return health.Feedback{}, errBroken
 	}
-	return health.Feedback{}, nil
+	return health.Feedback{OnTrial: known.trials > 0}, nil
 }
 
 func (c *Checker) probe(ctx context.Context, node, previous netip.Addr) tunnel {

@@ -27,6 +27,8 @@ type phase struct {
 	waits     time.Duration
 	// broken is the expected result at the end. If it is the same as before, it must hold throughout.
 	broken bool
+	// onTrial is the expected feedback at the end.
+	onTrial bool
 }
 
 type network struct {
@@ -64,7 +66,7 @@ func (n *network) run(t *testing.T, phases []phase) {
 		Probe: func(context.Context, netip.Addr, netip.Addr) (bool, error) { return n.answers, n.err },
 		Log:   slog.New(slog.DiscardHandler),
 	})
-	var broken bool
+	var broken, onTrial bool
 	for i, p := range phases {
 		n.phase = p
 		steady := broken == p.broken
@@ -73,7 +75,8 @@ func (n *network) run(t *testing.T, phases []phase) {
 				n.completedAt = time.Now()
 			}
 			checker.Poll(n)
-			_, err := checker.Check(t.Context(), health.Target{Type: health.Tunnel, Addr: node})
+			feedback, err := checker.Check(t.Context(), health.Target{Type: health.Tunnel, Addr: node})
+			onTrial = feedback.OnTrial
 			if _, broken = errors.AsType[health.UnconfirmedError](err); !broken && err != nil {
 				t.Fatalf("phase %d: %v is not an unconfirmed failure", i+1, err)
 			}
@@ -81,8 +84,8 @@ func (n *network) run(t *testing.T, phases []phase) {
 				t.Fatalf("phase %d: broken changed to %t after %s", i+1, broken, time.Since(start))
 			}
 		}
-		if broken != p.broken {
-			t.Fatalf("after phase %d, broken is %t", i+1, broken)
+		if broken != p.broken || onTrial != p.onTrial {
+			t.Fatalf("after phase %d, broken is %t and onTrial is %t", i+1, broken, onTrial)
 		}
 	}
 }
@@ -109,10 +112,12 @@ func TestChecker(t *testing.T) {
 		"a firewall, and a flood":            {{length: 4 * second, waits: second}, {length: hour, waits: second, completes: true}},
 		"a firewall, and a night of scans":   {{length: 5 * second, completes: true}, {length: 12 * hour, waits: second}},
 		"a firewall, and a scan before any client": {
-			fails, {length: 9 * minute, broken: true}, {length: 2 * minute}, {length: minute, completes: true}, {length: hour, waits: second},
+			fails, {length: 9 * minute, broken: true}, {length: 2 * minute, onTrial: true},
+			{length: minute, completes: true}, {length: hour, waits: second},
 		},
 		"trials become rarer": {
-			fails, {length: 11 * minute}, fails, {length: 19 * minute, broken: true}, {length: 2 * minute},
+			fails, {length: 11 * minute, onTrial: true}, fails, {length: 19 * minute, broken: true}, {length: 2 * minute, onTrial: true},
+			{length: 6 * second, answers: true},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
