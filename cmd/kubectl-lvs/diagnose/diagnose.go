@@ -165,7 +165,7 @@ func (e *evidence) follow() Path {
 	tunnels, tunnelFails := e.nodeTunnels()
 	omitted := map[string]bool{
 		"routed": !e.usesBGP, "balancing": e.objects.balancing.Status == "",
-		"host port": len(e.objects.hostPorts) == 0, "network": !e.networkDrops(), "tunnel": !tunnelFails,
+		"host port": len(e.objects.hostPorts) == 0, "network": !e.networkDrops(), stepTunnel: !tunnelFails,
 	}
 	for _, step := range []struct {
 		name     string
@@ -179,7 +179,7 @@ func (e *evidence) follow() Path {
 		{"host port", func() finding { return e.capturedByHostPort() }},
 		{"firewall", e.firewall},
 		{"programmed", e.programmed},
-		{"tunnel", func() finding { return tunnels }},
+		{stepTunnel, func() finding { return tunnels }},
 		{"servers", e.servers},
 		{"network", func() finding { return e.droppedByNetwork() }},
 		{"VIP on server", e.directServers},

@@ -178,7 +178,7 @@ func (p *Path) summarize() string {
 		verb = "work"
 	}
 	switch {
-	case p.Status == Failed && p.Problem.Cause == CauseTunnelBroken && p.AnswersFrom != "":
+	case p.Status == Failed && p.Steps[len(p.Steps)-1].Name == stepTunnel:
 		return fmt.Sprintf("%s does not answer through all its servers: %s", p.Subject, p.Problem.Cause)
 	case p.Status == Failed:
 		return fmt.Sprintf("%s does not %s: %s", p.Subject, verb, p.Problem.Cause)

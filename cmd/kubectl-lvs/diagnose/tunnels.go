@@ -7,6 +7,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
+// stepTunnel can fail while all clients are served.
+const stepTunnel = "tunnel"
+
 // nodeTunnels evaluates the tunnels to nodes behind a router. It returns false if none is broken or silent.
 func (e *evidence) nodeTunnels() (finding, bool) {
 	for i := range e.port.Servers {
