@@ -60,6 +60,16 @@ func TestVPN(t *testing.T) {
 		}
 		s.awaitReadiness(t, firewalled, "True", v1alpha1.ReasonReady)
 	})
+	t.Run("a takeover", func(t *testing.T) {
+		active, standby := s.roles(t)
+		for _, v := range []*vpnService{hidden, meshed, ipv6, firewalled} {
+			rigtest.Traffic(t, network.Client, load.Options{Address: v.address, Rate: 1})
+		}
+		active.Cordon(t, true)
+		s.AwaitHolder(t, standby)
+		time.Sleep(15 * time.Second)
+		s.wantServedBy(t, map[*vpnService][]*rigtest.Node{hidden: {s.lan}, meshed: {s.lan}, ipv6: {s.lan}, firewalled: firewalled.nodes})
+	})
 	t.Run("the nodes return after a repair", func(t *testing.T) {
 		s.joinSites(t)
 		for _, v := range []*vpnService{hidden, meshed, ipv6, alone} {
