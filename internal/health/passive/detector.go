@@ -40,6 +40,8 @@ const (
 	readBackoff = 10
 	// retryInterval is the time between polls while they fail repeatedly.
 	retryInterval = 10 * time.Second
+	// idle stands for the age of a handshake that is older than any in the kernel's records.
+	idle = 24 * time.Hour
 	// maxTasks limits the concurrent probes of each purpose. Each blocks a thread.
 	maxTasks = 8
 )
@@ -47,6 +49,7 @@ const (
 // Kernel reports the handshakes of forwarded connections. See handshakes.Observer.
 type Kernel interface {
 	Waiting() (map[netstate.Path]time.Duration, error)
+	AllWaiting() (map[netstate.Path]time.Duration, error)
 	Completed() (map[netstate.Path]time.Duration, error)
 	Stop() error
 	Close()
@@ -145,11 +148,16 @@ func (d *Detector) Run(ctx context.Context) {
 
 // poll investigates the paths that have waited too long, and returns the time until the next poll.
 func (d *Detector) poll() (time.Duration, error) {
-	if err := d.survey(); err != nil || len(d.completed) == 0 {
+	hasTrials := len(d.trials) > 0
+	if err := d.survey(); err != nil || len(d.completed) == 0 && !hasTrials {
 		return slowInterval, err
 	}
+	read := d.cfg.Kernel.Waiting
+	if hasTrials {
+		read = d.cfg.Kernel.AllWaiting
+	}
 	start := time.Now()
-	waiting, err := d.cfg.Kernel.Waiting()
+	waiting, err := read()
 	if err != nil {
 		return slowInterval, err
 	}
@@ -225,10 +233,9 @@ func (d *Detector) investigate(path netstate.Path, waiting map[netstate.Path]tim
 		return true
 	}
 	for _, service := range d.servicesTo(path.To) {
-		control, found := d.control(service, waiting)
-		controlCompleted := d.surveyedAt.Add(-d.completed[control.Path])
+		control, age, found := d.control(service, waiting)
 		for _, server := range service.On(path) {
-			if !found || !d.hasRoom(service, server) || d.trials.undecided(server.Key, controlCompleted) {
+			if !found || !d.hasRoom(service, server) || !d.canCompare(server, age) {
 				continue
 			}
 			if !d.suspects.TryGo(func() error { d.confirm(service, server, control, trust); return nil }) {
@@ -239,21 +246,36 @@ func (d *Detector) investigate(path netstate.Path, waiting map[netstate.Path]tim
 	return true
 }
 
-// control returns the server of a service that most recently completed a handshake, among those
-// that are not under suspicion and answer probes.
-func (d *Detector) control(service ejection.Service, waiting map[netstate.Path]time.Duration) (best ejection.Server, found bool) {
+// canCompare reports whether a control whose latest handshake has the given age is evidence against a server.
+// An idle control normally shows nothing, because the clients may be at fault. But a pod on trial has failed before,
+// and it may have returned only because the port was idle.
+func (d *Detector) canCompare(server ejection.Server, controlAge time.Duration) bool {
+	latest, onTrial := d.trials[server.Key]
+	if !onTrial {
+		return controlAge != idle
+	}
+	return !latest.undecided(d.surveyedAt.Add(-controlAge))
+}
+
+// control returns the server of a service that most recently completed a handshake, among those that are not under
+// suspicion and answer probes. It also returns the age of that handshake, or idle.
+func (d *Detector) control(service ejection.Service, waiting map[netstate.Path]time.Duration) (best ejection.Server, bestAge time.Duration, found bool) {
 	ejected := d.Ejected(service[0].Key.Service.Key)
 	// The pods of a node share a path, and one of them may be dead. A random order finds another.
 	for _, i := range rand.Perm(len(service)) {
 		server := service[i]
 		age, completes := d.completed[server.Path]
+		if !completes {
+			age = idle
+		}
 		_, suspected := waiting[server.Path]
 		_, out := ejected[server.Key]
-		if completes && !suspected && !out && d.probes.trust(server.Path) != unreachable && (!found || age < d.completed[best.Path]) {
-			best, found = server, true
+		isUsable := !suspected && !out && d.probes.trust(server.Path) != unreachable
+		if isUsable && (!found || age < bestAge) {
+			best, bestAge, found = server, age, true
 		}
 	}
-	return best, found
+	return best, bestAge, found
 }
 
 // confirm ejects a server if its probe fails and that of the control passes. If both fail, the cause

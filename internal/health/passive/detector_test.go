@@ -104,6 +104,13 @@ func (f *farm) probe(address netip.AddrPort) (err error) {
 }
 
 func (f *farm) Waiting() (map[netstate.Path]time.Duration, error) {
+	if len(f.completed) == 0 {
+		return map[netstate.Path]time.Duration{}, nil
+	}
+	return f.AllWaiting()
+}
+
+func (f *farm) AllWaiting() (map[netstate.Path]time.Duration, error) {
 	return f.ages(func(i int, age time.Duration) (time.Duration, bool) { return age, f.servers[i].failsClients }), nil
 }
 

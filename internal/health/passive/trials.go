@@ -46,13 +46,12 @@ func (t trials) begin(pod ejection.Server) {
 // undecided reports whether a pod on trial has not had its chance yet, given the time of another server's latest
 // handshake. Refused clients raise a suspicion at once, whereas admitted clients may be rare. The wait is limited,
 // because a scheduler such as wlc or mh can send all clients to the pod, so that no other server completes a handshake.
-func (t trials) undecided(pod netstate.DestinationKey, otherCompleted time.Time) bool {
-	latest, found := t[pod]
-	if !found || !otherCompleted.Before(latest.began.Add(minTrial)) {
+func (t trial) undecided(otherCompleted time.Time) bool {
+	if !otherCompleted.Before(t.began.Add(minTrial)) {
 		return false
 	}
-	quiet := max(0, latest.began.Sub(otherCompleted))
-	return time.Since(latest.began) < min(minTrial+waitMultiplier*quiet, maxTrial)
+	quiet := max(0, t.began.Sub(otherCompleted))
+	return time.Since(t.began) < min(minTrial+waitMultiplier*quiet, maxTrial)
 }
 
 // forgetTrials drops the trials of pods that are gone or have recovered.
@@ -60,7 +59,8 @@ func (d *Detector) forgetTrials() {
 	maps.DeleteFunc(d.trials, func(key netstate.DestinationKey, t trial) bool {
 		_, listed := d.current(t.server)
 		_, out := d.Ejected(key.Service.Key)[key]
-		recovered := !out && time.Since(t.began) >= trialRetention
+		hasAnswered := d.probes.trust(t.server.Path) != unverified
+		recovered := !out && hasAnswered && time.Since(t.began) >= trialRetention
 		return !listed || recovered
 	})
 }

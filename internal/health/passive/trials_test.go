@@ -173,6 +173,7 @@ func TestEjectionOfAPodEndsWithoutTraffic(t *testing.T) {
 		f.set(silent, 0)
 		f.after(time.Second, 0)
 		f.locked(func() { f.admitted = make([]time.Time, 2) })
+		f.set(behavior{probe: errTimedOut}, 0)
 		f.after(firstTimeout + time.Second)
 		f.after(time.Hour)
 	})
@@ -205,5 +206,20 @@ func TestDeadPodThatAttractsAllClientsIsEjectedAgain(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// With persistence or mh, the only client of a port returns to its previous pod, so no other pod completes a handshake.
+func TestDeadPodThatReturnedToAnIdlePortIsEjectedAgain(t *testing.T) {
+	for _, pause := range []time.Duration{2 * time.Minute, 2 * time.Hour} {
+		withPods(t, 2, func(f *farm) {
+			f.set(dead, 0)
+			f.after(time.Second, 0)
+			f.locked(func() { f.admitted = make([]time.Time, 2) })
+			f.set(behavior{probe: dead.probe}, 0)
+			f.after(pause)
+			f.set(dead, 0)
+			f.after(3*time.Second, 0)
+		})
 	}
 }
