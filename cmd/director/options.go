@@ -38,12 +38,14 @@ type options struct {
 
 type uninstallOptions struct {
 	daemonSet, agents string
-	timeout           time.Duration
+	// job is empty if the command does not run in a Job.
+	job     string
+	timeout time.Duration
 }
 
-// parse reads the command line. Only the API server's address comes from the environment.
+// parse reads the command line. Only the API server's address and the Job's name come from the environment.
 func parse(args []string, getenv func(string) string) (options, error) {
-	o := options{apiServer: getenv("KUBERNETES_SERVICE_HOST")}
+	o := options{apiServer: getenv("KUBERNETES_SERVICE_HOST"), uninstall: uninstallOptions{job: getenv("UNINSTALL_JOB")}}
 	hostname, _ := os.Hostname() // Without a hostname, validate requires the flag.
 	level := "info"
 	f := pflag.NewFlagSet("director", pflag.ContinueOnError)

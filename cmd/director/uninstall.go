@@ -30,6 +30,7 @@ func uninstallAll(ctx context.Context, o options, stdout io.Writer) error {
 	}
 	return uninstall.Run(ctx, uninstall.Options{
 		Client: live, DaemonSet: types.NamespacedName{Namespace: o.namespace, Name: o.uninstall.daemonSet},
-		Agents: types.NamespacedName{Namespace: o.namespace, Name: o.uninstall.agents}, Timeout: o.uninstall.timeout, Progress: stdout,
+		Agents: types.NamespacedName{Namespace: o.namespace, Name: o.uninstall.agents},
+		Job:    o.uninstall.job, Timeout: o.uninstall.timeout, Progress: stdout,
 	})
 }

@@ -10,6 +10,9 @@ metadata:
 spec:
   # The command has its own timeout and logs what it was waiting for, so retries would not help.
   backoffLimit: 0
+  # A pod that cannot start must not run days later. The deadline deletes the pod and its log, so it exceeds
+  # the command's timeout by two minutes.
+  activeDeadlineSeconds: 390
   template:
     metadata:
       labels:
@@ -55,6 +58,10 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.namespace
+        - name: UNINSTALL_JOB
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['batch.kubernetes.io/job-name']
         terminationMessagePolicy: FallbackToLogsOnError
         resources:
           requests:

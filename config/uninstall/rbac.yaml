@@ -40,6 +40,10 @@ rules:
   resources: [daemonsets]
   resourceNames: [lvs-operator-director, lvs-operator-realserver]
   verbs: [get]
+# The Job compares its own creation time with that of the director DaemonSet.
+- apiGroups: [batch]
+  resources: [jobs]
+  verbs: [get]
 # The Job deletes the directors' Leases, whose names depend on pools and groups.
 - apiGroups: [coordination.k8s.io]
   resources: [leases]

@@ -31,6 +31,9 @@ type Options struct {
 	// Agents names the real-server agents' DaemonSet. Run does not wait for pods on nodes that it
 	// does not select. If the name is empty, agents are assumed to run on all nodes.
 	Agents types.NamespacedName
+	// Job names the Job that runs the uninstallation, in the DaemonSet's namespace. If it is set, Run
+	// refuses to uninstall a DaemonSet that was created after that Job.
+	Job string
 	// Timeout bounds the whole cleanup.
 	Timeout time.Duration
 	// Progress receives a line whenever the remaining work changes, and a final summary.
@@ -45,9 +48,8 @@ var ErrIncomplete = errors.New("not all nodes are cleaned up")
 // Leases. After a minute it skips Directors whose Node does not exist or is not selected by the
 // DaemonSet. It retries API errors.
 //
-// An error other than ErrControlPlane wraps ErrIncomplete unless ctx was canceled.
-// The pools then stay marked, and Run can be
-// called again.
+// An error other than ErrControlPlane and ErrStaleJob wraps ErrIncomplete unless ctx was canceled.
+// The pools then stay marked, and Run can be called again.
 func Run(ctx context.Context, o Options) error {
 	ctx, done := context.WithTimeout(ctx, o.Timeout)
 	defer done()
@@ -59,7 +61,7 @@ func Run(ctx context.Context, o Options) error {
 		remains, err := o.poll(ctx)
 		output := remains.String()
 		switch {
-		case errors.Is(err, ErrControlPlane):
+		case errors.Is(err, ErrControlPlane), errors.Is(err, ErrStaleJob):
 			return err
 		case err != nil:
 			output = "Retrying: " + err.Error()
@@ -105,6 +107,9 @@ func (o Options) poll(ctx context.Context) (remaining, error) {
 		left, err := o.remaining(ctx, nil)
 		left.orphaned = true
 		return left, err
+	}
+	if err := o.checkJob(ctx, &set); err != nil {
+		return remaining{}, err
 	}
 	if err := o.mark(ctx, string(set.UID)); err != nil {
 		return remaining{}, err

@@ -3,6 +3,7 @@
 package install
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -35,11 +36,15 @@ func (c cluster) run(t *testing.T, program string, arguments ...string) string {
 	return string(output)
 }
 
-// install runs the README's installation commands, with additional Helm arguments.
+// install runs the README's installation commands, with additional Helm arguments. It does not wait, because no pod runs here.
 func (c cluster) install(t *testing.T, more ...string) {
 	t.Helper()
 	c.run(t, "KUBECTL", readme.Command(t, "kubectl apply -f config/")...)
-	c.run(t, "HELM", append(readme.Command(t, "helm install"), more...)...)
+	c.run(t, "HELM", append(withoutWait(readme.Command(t, "helm install")), more...)...)
+}
+
+func withoutWait(command []string) []string {
+	return slices.DeleteFunc(command, func(argument string) bool { return argument == "--wait" })
 }
 
 // eventually polls until check returns no error.

@@ -21,7 +21,11 @@ func TestUninstallHooksMatchKustomize(t *testing.T) {
 	delete(containers.([]any)[0].(map[string]any), "envFrom")
 	for key, object := range got {
 		annotations := object.GetAnnotations()
-		if annotations["helm.sh/hook"] != "pre-delete" || annotations["helm.sh/hook-delete-policy"] != "before-hook-creation,hook-succeeded" {
+		events := "pre-delete"
+		if object.GetKind() == "ServiceAccount" {
+			events += ",pre-rollback"
+		}
+		if annotations["helm.sh/hook"] != events || annotations["helm.sh/hook-delete-policy"] != "before-hook-creation,hook-succeeded" {
 			t.Errorf("%s has annotations %v", key, annotations)
 		}
 		if early := annotations["helm.sh/hook-weight"] == "-1"; early == (object.GetKind() == "Job") {
@@ -30,6 +34,15 @@ func TestUninstallHooksMatchKustomize(t *testing.T) {
 		object.SetAnnotations(nil)
 	}
 	wantSame(t, kustomize(t, "config/uninstall"), got)
+}
+
+func TestUninstallJobHasADeadlineAfterItsTimeout(t *testing.T) {
+	for timeout, want := range map[string]int64{"4m30s": 390, "1h08m": 4200} {
+		job := typed[batchv1.Job](t, hooks(t, "--set", "uninstall.timeout="+timeout), "Job/lvs-operator-uninstall")
+		if diff := cmp.Diff(&want, job.Spec.ActiveDeadlineSeconds); diff != "" {
+			t.Errorf("the deadline for %s differs (-want +got):\n%s", timeout, diff)
+		}
+	}
 }
 
 func TestUninstallJob(t *testing.T) {

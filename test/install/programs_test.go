@@ -144,6 +144,21 @@ func (c runningCluster) mountConfigMap(t *testing.T, pod *corev1.PodSpec) {
 	}
 }
 
+// jobCommand returns the program of a Job's pod, with the variables that a kubelet would take from that pod's labels.
+func (c runningCluster) jobCommand(t *testing.T, job *batchv1.Job) *exec.Cmd {
+	t.Helper()
+	pod := &job.Spec.Template
+	command := c.command(t.Context(), t, &pod.Spec)
+	for _, variable := range pod.Spec.Containers[0].Env {
+		for key, value := range pod.Labels {
+			if from := variable.ValueFrom; from != nil && from.FieldRef.FieldPath == "metadata.labels['"+key+"']" {
+				command.Env = append(command.Environ(), variable.Name+"="+value)
+			}
+		}
+	}
+	return command
+}
+
 func (c runningCluster) runJob(t *testing.T, job *batchv1.Job) {
 	t.Helper()
 	pod := &job.Spec.Template.Spec
@@ -151,7 +166,7 @@ func (c runningCluster) runJob(t *testing.T, job *batchv1.Job) {
 		c.mountConfigMap(t, pod)
 	}
 	now := metav1.Now()
-	output, err := c.command(t.Context(), t, pod).CombinedOutput()
+	output, err := c.jobCommand(t, job).CombinedOutput()
 	t.Logf("Job %s: %v\n%s", job.Name, err, output)
 	job.Status = batchv1.JobStatus{StartTime: &now, CompletionTime: &now, Succeeded: 1}
 	conditions := []batchv1.JobConditionType{batchv1.JobSuccessCriteriaMet, batchv1.JobComplete}

@@ -76,10 +76,10 @@ func TestForgottenValuesKeepThePool(t *testing.T) {
 func TestInstallingAgainKeepsTheCRDs(t *testing.T) {
 	c := newRunningCluster(t)
 	c.run(t, "KUBECTL", "create", "-f", root+"/config/default/namespace.yaml", "-f", root+"/charts/lvs-operator/crds")
-	command := strings.Fields(strings.NewReplacer(
+	command := withoutWait(strings.Fields(strings.NewReplacer(
 		"charts/", root+"/charts/",
 		"values.yaml", saved(t, "range: 10.0.0.1\nimage: {tag: v1}"),
-	).Replace(codeBlock(t, "uninstall.md", "sh again")))[1:]
+	).Replace(codeBlock(t, "uninstall.md", "sh again")))[1:])
 	for _, tc := range []struct{ operation, field string }{{"remove", "passiveDetection"}, {"add", "future"}} {
 		c.patchPoolCRD(t, tc.operation, tc.field)
 		must(t, c.helm(t, command...))

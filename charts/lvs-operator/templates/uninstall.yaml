@@ -9,7 +9,8 @@ metadata:
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
   annotations:
-    {{- include "lvs-operator.uninstallRBACHook" . | nindent 4 }}
+    {{- /* A rollback keeps the DaemonSet. Helm replaces and deletes this account first, which stops a leftover Job. */}}
+    {{- include "lvs-operator.uninstallRBACHook" . | replace "pre-delete" "pre-delete,pre-rollback" | nindent 4 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -53,6 +54,10 @@ rules:
 - apiGroups: [apps]
   resources: [daemonsets]
   resourceNames: [{{ include "lvs-operator.director" . }}, {{ include "lvs-operator.realserver" . }}]
+  verbs: [get]
+# The Job compares its own creation time with that of the director DaemonSet.
+- apiGroups: [batch]
+  resources: [jobs]
   verbs: [get]
 # The Job deletes the directors' Leases, whose names depend on pools and groups.
 - apiGroups: [coordination.k8s.io]
@@ -113,6 +118,10 @@ spec:
 {{- define "lvs-operator.uninstallSpec" }}
   # The command has its own timeout and logs what it was waiting for, so retries would not help.
   backoffLimit: 0
+  # A pod that cannot start must not run days later. The deadline deletes the pod and its log, so it exceeds
+  # the command's timeout by two minutes.
+  {{- $start := now }}
+  activeDeadlineSeconds: {{ sub (dateModify .Values.uninstall.timeout $start).Unix $start.Unix | add 120 }}
   template:
     metadata:
       labels:
@@ -142,5 +151,10 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.namespace
+        {{- /* This is not a flag, because an older image would refuse one. */}}
+        - name: UNINSTALL_JOB
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['batch.kubernetes.io/job-name']
         {{- include "lvs-operator.jobContainer" . }}
 {{- end }}
