@@ -177,7 +177,7 @@ func TestSchemaRejectsInvalidValues(t *testing.T) {
 		"API server with a scheme":  {`apiServer.host="https://192.168.11.10"`, "apiServer"},
 		"timeout without a unit":    {`uninstall.timeout="300"`, "uninstall"},
 		"pool name with a dot":      {`pool.name="a.b"`, "pool"},
-		"host name as range":        {`range="web"`, "range"},
+		"number as range":           {`range=240`, "range"},
 		"invalid manager log level": {`services.logLevel="loud"`, "logLevel"},
 		"two classes in one entry":  {`services.extraClasses=["a,b"]`, "extraClasses"},
 		"manager port out of range": {`manager.metricsPort=0`, "metricsPort"},

@@ -15,6 +15,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/test/readme"
 )
 
 var (
@@ -88,7 +90,7 @@ func (c runningCluster) applyExample(t *testing.T, match []string) {
 	indent, form, command := match[1], match[2], match[4]
 	content := strings.ReplaceAll("\n"+match[3], "\n"+indent, "\n")
 	file := filepath.Join(t.TempDir(), "example.yaml")
-	must(t, os.WriteFile(file, []byte(content), 0o600))
+	must(t, os.WriteFile(file, []byte(readme.WithRegistry(content)), 0o600))
 	switch form {
 	case "yaml values":
 		must(t, c.helm(t, upgradeCommand("--reuse-values", "--set", "skipCRDCheck=true", "--values", file)...))

@@ -83,9 +83,14 @@ func command(t *testing.T, checkout, prefix string, pages ...string) []string {
 // Values returns the blocks of chart values in a Markdown text.
 func Values(markdown string) (blocks []string) {
 	for _, match := range valuesBlock.FindAllStringSubmatch(markdown, -1) {
-		blocks = append(blocks, match[1])
+		blocks = append(blocks, WithRegistry(match[1]))
 	}
 	return blocks
+}
+
+// WithRegistry replaces the placeholder that the chart refuses, as the reader must.
+func WithRegistry(values string) string {
+	return strings.ReplaceAll(values, "REGISTRY/", "registry.example/")
 }
 
 // ValuesFile returns the path of the values file in the arguments of a Helm command.

@@ -99,6 +99,9 @@ resources: {requests: {cpu: 20m, memory: 64Mi}, limits: {memory: 256Mi}}
 
 {{/* An entry of the value range, normalized. */}}
 {{- define "lvs-operator.range" -}}
+{{- if not (regexMatch "^[0-9a-fA-F.: /-]*$" .) -}}
+{{- fail (printf "range %q must be an address, a network such as 192.168.11.192/27, or FIRST-LAST with a plain hyphen. For several ranges, write a list: range: [FIRST-LAST, NETWORK]" .) -}}
+{{- end -}}
 {{- $text := include "lvs-operator.normalRange" . -}}
 {{- /* The API server would accept a reversed range, but it contains no addresses. */ -}}
 {{- if regexMatch "^[0-9.]+-[0-9.]+$" $text -}}
@@ -158,6 +161,16 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- .Values.image.repository }}
 {{- if or .Values.image.tag (not .Values.image.digest) }}:{{ $tag }}{{ end }}
 {{- with .Values.image.digest }}@{{ . }}{{ end }}
+{{- end }}
+
+{{/* Non-empty if a text follows the grammar of github.com/distribution/reference, with which a kubelet parses images. */}}
+{{- define "lvs-operator.isImageReference" -}}
+{{- $label := "[a-zA-Z0-9]([-a-zA-Z0-9]*[a-zA-Z0-9])?" -}}
+{{- $host := printf `(%s([.]%s)*|\[[0-9a-fA-F:]+\])(:[0-9]+)?` $label $label -}}
+{{- $component := "[a-z0-9]+(([._]|__|-+)[a-z0-9]+)*" -}}
+{{- $tag := `\w[-.\w]{0,127}` -}}
+{{- $digest := "[a-z0-9]+:[0-9a-f]{32,}" -}}
+{{- if regexMatch (printf "^(%s/)?%s(/%s)*(:%s)?(@%s)?$" $host $component $component $tag $digest) . }}yes{{ end -}}
 {{- end }}
 
 {{/* pool.interface, which is a name or {name: NAME}, as a name. */}}

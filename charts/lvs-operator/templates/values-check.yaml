@@ -15,6 +15,15 @@
 {{- end -}}
 {{- end -}}
 
+{{- /* A tag in image.repository is valid beside image.digest, so only the whole reference can be checked. */ -}}
+{{- $image := include "lvs-operator.image" . -}}
+{{- if not (include "lvs-operator.isImageReference" $image) -}}
+{{- fail (printf "the image %q is not a valid reference. Set image.repository to a host and a lowercase path, without https:// and without the tag, such as registry.example.com/lvs-operator. Set the tag in image.tag, such as v1.2." $image) -}}
+{{- end -}}
+{{- if hasPrefix "REGISTRY/" $image -}}
+{{- fail "image.repository still has the manual's placeholder REGISTRY. Set it to the name under which you pushed the image, such as registry.example.com/lvs-operator." -}}
+{{- end -}}
+
 {{- if and .Release.IsInstall (include "lvs-operator.lacksPlaceholder" .) -}}
 {{- fail (printf "the image %s is a placeholder, and no node lists it. Set image.repository and image.tag, as in %s. If your nodes have imported it, set image.tag=dev." (include "lvs-operator.image" .) (include "lvs-operator.cite" "docs/guides/install.md#install-with-helm")) -}}
 {{- end -}}
