@@ -67,7 +67,7 @@ func TestOneInstallationIsRecommended(t *testing.T) {
 		return append(blocks[:1], command.FindAllString(text, -1)...)
 	}
 	want := installation("README.md")
-	if len(want) != 6 || !strings.Contains(want[1], " ARCH=") || !strings.HasSuffix(want[5], " --values values.yaml") {
+	if len(want) != 6 || !strings.Contains(want[1], " ARCH=") || !strings.HasSuffix(want[5], " --values values.yaml --wait") {
 		t.Fatalf("README.md has %q, want values and five commands, of which the first builds one architecture", want)
 	}
 	edited := slices.Sorted(maps.Keys(parseValues(t, want[0])))

@@ -16,6 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/test/readme"
 )
 
 const podLog = "a line of the pod's log"
@@ -28,7 +30,8 @@ func TestHelmWaitsAndTestsOnOneNode(t *testing.T) {
 	c.start(t, "kube-scheduler")
 	c.addNode(t)
 
-	c.install(t, "--wait", "--timeout", "2m")
+	c.run(t, "KUBECTL", readme.Command(t, "kubectl apply -f config/")...)
+	c.run(t, "HELM", readme.Command(t, "helm install")...)
 	var pods corev1.PodList
 	if err := c.Client.List(t.Context(), &pods); err != nil {
 		t.Fatal(err)
