@@ -321,6 +321,7 @@ e2e-kube-proxy:
 	$(E2E) $(call lab_timeout,30) -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -compared-pods routed
 	$(E2E) $(call lab_timeout,30) -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -compared-pods bridge
 e2e-rest: test-smoke
+	$(E2E) $(call lab_timeout,30) -v -run TestWrongImage ./test/e2e -args $(LAB_FLAGS) -product '$(PRODUCT)'
 	$(E2E) $(call lab_timeout,30) -v -run TestWithoutIPv6 ./test/e2e -args $(LAB_FLAGS) -product '$(PRODUCT)'
 	$(E2E) $(call lab_timeout,60) -run TestE2E -skip 'TestE2E/($(PART_network)|$(PART_pods)|$(PART_routed))' ./test/e2e -args $(LAB_FLAGS) -all -pods bridge
 e2e-tutorials:

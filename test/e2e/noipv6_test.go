@@ -17,6 +17,7 @@ func TestWithoutIPv6(t *testing.T) {
 	s.beforeInstall = s.resetIPVSModule
 	s.step(t, "install", s.install)
 	s.step(t, "expose", s.expose)
+	t.Run("the flow cache is attached", func(t *testing.T) { s.awaitFlowCache(t) })
 	s.step(t, "no node has IPv6", func(t *testing.T) {
 		for _, node := range []string{director1, director2} {
 			if addresses := s.run(t, node, "ip", "-o", "address"); strings.Contains(addresses, "inet6") {

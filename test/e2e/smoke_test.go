@@ -40,9 +40,9 @@ type smoke struct {
 }
 
 // TestSmoke follows the README on real kubelets. CI runs it on hosts of any speed, so it asserts
-// recovery, but not how long that takes. It adds the flow cache, which CI would otherwise never run in the chart's pods.
+// recovery, but not how long that takes.
 func TestSmoke(t *testing.T) {
-	s := &smoke{suite: newLab(t, smokeNodes()), helmFlags: []string{"--set", cacheValue}}
+	s := &smoke{suite: newLab(t, smokeNodes())}
 	s.step(t, "install", s.install)
 	s.step(t, "expose", s.expose)
 	s.step(t, "the active director loses power", s.cutPower)
