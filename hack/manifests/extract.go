@@ -51,7 +51,7 @@ func removeHelm(object *yaml.Node) {
 	metadata := field(object, "metadata")
 	remove(metadata, "namespace")
 	remove(field(metadata, "labels"), "app.kubernetes.io/instance", "app.kubernetes.io/managed-by", "app.kubernetes.io/version", "helm.sh/chart")
-	remove(field(metadata, "annotations"), "helm.sh/hook", "helm.sh/hook-weight", "helm.sh/hook-delete-policy")
+	remove(field(metadata, "annotations"), "helm.sh/hook", "helm.sh/hook-weight", "helm.sh/hook-delete-policy", "argocd.argoproj.io/hook")
 	for _, key := range []string{"labels", "annotations"} {
 		if len(field(metadata, key).Content) == 0 {
 			remove(metadata, key)

@@ -11,6 +11,8 @@ metadata:
   annotations:
     {{- /* A rollback keeps the DaemonSet. Helm replaces and deletes this account first, which stops a leftover Job. */}}
     {{- include "lvs-operator.uninstallRBACHook" . | replace "pre-delete" "pre-delete,pre-rollback" | nindent 4 }}
+    {{- /* The first releases of Argo CD 3.3 do not find pre-delete in a list. */}}
+    argocd.argoproj.io/hook: PreDelete
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
