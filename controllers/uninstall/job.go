@@ -15,7 +15,7 @@ import (
 // ErrStaleJob means that the Job is left from an earlier uninstallation, and has not changed the current installation.
 var ErrStaleJob = errors.New("this Job does not belong to the current installation, and leaves it in place")
 
-// checkJob returns ErrStaleJob unless the Job was created after the DaemonSet. A Job survives an interrupted
+// checkJob returns ErrStaleJob if the DaemonSet was created after the Job. A Job survives an interrupted
 // helm uninstall, and its pod can start when a new installation has the same names. The chart cannot pass the
 // DaemonSet's UID, because Helm renders hooks before it creates the DaemonSet.
 func (o Options) checkJob(ctx context.Context, set *appsv1.DaemonSet) error {
@@ -30,8 +30,9 @@ func (o Options) checkJob(ctx context.Context, set *appsv1.DaemonSet) error {
 	if err != nil {
 		return fmt.Errorf("reading Job %s: %w", o.Job, err)
 	}
-	// Timestamps have whole seconds, so equal ones leave the order unknown. A wrong refusal costs only a second attempt.
-	if set.CreationTimestamp.Before(&job.CreationTimestamp) {
+	// Timestamps have whole seconds. A script can install and uninstall within one, whereas giving up
+	// on a Job, deleting the release and installing again takes longer.
+	if !job.CreationTimestamp.Before(&set.CreationTimestamp) {
 		return nil
 	}
 	return fmt.Errorf("%w: the Job was created at %s, and DaemonSet %s at %s. If you do want to uninstall, start the uninstallation again",

@@ -17,7 +17,7 @@ func jobCreatedAt(created time.Time) *batchv1.Job {
 	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: setName.Namespace, Name: jobName, CreationTimestamp: metav1.NewTime(created)}}
 }
 
-func TestJobUninstallsOnlyAnOlderDaemonSet(t *testing.T) {
+func TestJobSparesOnlyANewerDaemonSet(t *testing.T) {
 	for name, tc := range map[string]struct {
 		job       string
 		setAge    time.Duration
@@ -25,7 +25,7 @@ func TestJobUninstallsOnlyAnOlderDaemonSet(t *testing.T) {
 		wantMarks string
 	}{
 		"an older DaemonSet":  {jobName, time.Second, nil, "one=set"},
-		"the same second":     {jobName, 0, ErrStaleJob, "one="},
+		"the same second":     {jobName, 0, nil, "one=set"},
 		"a newer DaemonSet":   {jobName, -time.Second, ErrStaleJob, "one="},
 		"the Job was deleted": {"deleted", time.Second, ErrStaleJob, "one="},
 		"a command of no Job": {"", -time.Second, nil, "one=set"},

@@ -21,7 +21,6 @@ import (
 // interruptUninstall ends helm uninstall while it waits for a Job whose pod does not start, and returns that Job.
 func (c cluster) interruptUninstall(t *testing.T) *batchv1.Job {
 	t.Helper()
-	time.Sleep(time.Second) // The Job refuses a DaemonSet of its own second.
 	helm := exec.CommandContext(t.Context(), os.Getenv("HELM"), "uninstall", "lvs-operator", "--namespace", namespace, "--kubeconfig", c.kubeconfig)
 	must(t, helm.Start())
 	var jobs batchv1.JobList
@@ -63,6 +62,7 @@ func TestInterruptedUninstallation(t *testing.T) {
 
 	t.Log("the same Job spares the next installation")
 	c.run(t, "HELM", "uninstall", "lvs-operator", "--namespace", namespace, "--no-hooks")
+	time.Sleep(time.Until(job.CreationTimestamp.Add(time.Second))) // The Job accepts a DaemonSet of its own second.
 	c.install(t, "--skip-crds")
 	output, err = c.jobCommand(t, job).CombinedOutput()
 	if err == nil || !strings.Contains(string(output), "does not belong to the current installation") {
