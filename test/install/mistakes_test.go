@@ -15,6 +15,8 @@ func TestImpossibleImagesAreRefused(t *testing.T) {
 		`{"repository": "example.com/lvs:v1"}`:                   invalid,
 		`{"repository": "https://example.com/lvs", "tag": "v1"}`: invalid,
 		`{"repository": "example.com/Team/lvs"}`:                 invalid,
+		`{"repository": "https://${REGISTRY}/lvs"}`:              invalid,
+		`{"repository": "<registry>/lvs"}`:                       invalid,
 		`{"repository": "example.com/lvs", "tag": "v1+build"}`:   invalid,
 	} {
 		if _, err := template(t, "--set-json", "image="+image); !strings.Contains(fmt.Sprint(err), want) {
@@ -43,6 +45,16 @@ func TestMistypedRangeSaysWhatToWrite(t *testing.T) {
 		_, err := template(t, "--set-json", "range="+value)
 		if got := fmt.Sprint(err); !strings.Contains(got, "with a plain hyphen. For several ranges, write a list") || strings.Contains(got, "null") {
 			t.Errorf("%s: got %v, want only the forms of a range", value, err)
+		}
+	}
+}
+
+// envsubst, Flux and argocd-vault-plugin replace these variables after Helm has rendered the chart.
+func TestImageVariablesSurviveRendering(t *testing.T) {
+	for _, repository := range []string{"${REGISTRY}/lvs", "example.com:${PORT:=5000}/lvs", "$REGISTRY/lvs", "<path:kv/data/site#registry>/lvs"} {
+		image := fmt.Sprintf(`image={"repository": %q, "tag": "${TAG}"}`, repository)
+		if _, err := template(t, "--set-json", image); err != nil {
+			t.Error(err)
 		}
 	}
 }

@@ -17,7 +17,8 @@
 
 {{- /* A tag in image.repository is valid beside image.digest, so only the whole reference can be checked. */ -}}
 {{- $image := include "lvs-operator.image" . -}}
-{{- if not (include "lvs-operator.isImageReference" $image) -}}
+{{- /* envsubst, Flux and argocd-vault-plugin replace variables after rendering. A digit is valid in a host, port, path and tag. */ -}}
+{{- if not (include "lvs-operator.isImageReference" (regexReplaceAll `[$]\w+|[$][{][^}]+[}]|<path:[^>]+>` $image "0")) -}}
 {{- fail (printf "the image %q is not a valid reference. Set image.repository to a host and a lowercase path, without https:// and without the tag, such as registry.example.com/lvs-operator. Set the tag in image.tag, such as v1.2." $image) -}}
 {{- end -}}
 {{- if hasPrefix "REGISTRY/" $image -}}
