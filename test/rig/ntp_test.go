@@ -115,7 +115,7 @@ func queryNTP(ctx context.Context, vip string) error {
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	packet := make([]byte, packetSize)
 	packet[0] = version4Client
 	if _, err := conn.Write(packet); err != nil {

@@ -112,7 +112,9 @@ func TestChecker(t *testing.T) {
 		"a firewall, and a flood":            {{length: 4 * second, waits: second}, {length: hour, waits: second, completes: true}},
 		"a firewall, and a night of scans":   {{length: 5 * second, completes: true}, {length: 12 * hour, waits: second}},
 		"a firewall, and a scan before any client": {
-			fails, {length: 9 * minute, broken: true}, {length: 2 * minute, onTrial: true},
+			fails,
+			{length: 9 * minute, broken: true},
+			{length: 2 * minute, onTrial: true},
 			{length: minute, completes: true}, {length: hour, waits: second},
 		},
 		"trials become rarer": {
