@@ -5,6 +5,7 @@ package kernel_test
 import (
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/google/nftables"
 
+	"github.com/lvs-operator/lvs-operator/internal/health/passive"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
 )
@@ -93,6 +95,36 @@ func TestHandshakesThroughATunnelAndToAPod(t *testing.T) {
 	wantHandshakes(t, director, nil, "192.0.2.100:80 via 198.51.100.31", "[2001:db8::100]:80 via 2001:db8:2::31")
 	pod4, pod6 := podAddresses(2, 5)
 	wantHandshakes(t, node, nil, pod4+":8080 via "+pod4, "["+pod6+"]:8080 via "+pod6)
+}
+
+// On a quiet Service, scanners may be the only evidence that a tunnel works.
+func TestHandshakesOfASYNScanThroughATunnel(t *testing.T) {
+	r := newRemote(t)
+	r.forward(t)
+	o := observeHandshakes(t, open(t, r.director).Guard.Handshakes())
+	for _, address := range families {
+		// The first packets wait for ARP or NDP, for longer than the scan does.
+		count(t, r.client, "tcp", address, 1)
+	}
+	for _, set := range []string{"handshake-completed4", "handshake-completed6"} {
+		err := r.director.Do(func() error {
+			conn := new(nftables.Conn)
+			conn.FlushSet(&nftables.Set{Table: &nftables.Table{Name: "lvs-operator", Family: nftables.TableFamilyINet}, Name: set})
+			return conn.Flush()
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	// The rules ignore a server's new connections for 50 ms after a completed handshake.
+	time.Sleep(100 * time.Millisecond)
+	for _, address := range families {
+		if err := r.client.Do(func() error { return passive.Probe(netip.MustParseAddrPort(address)) }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	time.Sleep(100 * time.Millisecond) // The client's kernel sends the resets.
+	wantHandshakes(t, o, nil, "192.0.2.100:80 via 198.51.100.31", "[2001:db8::100]:80 via 2001:db8:2::31")
 }
 
 func TestHandshakesForgetTheClientsOfAnEarlierProcess(t *testing.T) {
