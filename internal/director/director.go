@@ -110,7 +110,7 @@ func New(cfg Config) *Director {
 	}
 	checkers := health.Standard()
 	checkers[health.VIP] = &d.checks
-	d.tunnels = tunnels.New(tunnels.Config{VIP: d.tunneledVIP, Probe: d.checks.Tunnel, Log: cfg.Log})
+	d.tunnels = tunnels.New(tunnels.Config{VIP: d.tunneledVIP, Probe: d.checks.Tunnel, NodeFails: d.tunneledNodeFails, Log: cfg.Log})
 	checkers[health.Tunnel] = d.tunnels
 	if cfg.APIServerCheck != nil {
 		checkers[health.APIServer] = cfg.APIServerCheck

@@ -3,6 +3,7 @@ package director
 import (
 	"net/netip"
 
+	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
@@ -55,6 +56,14 @@ func (d *Director) tunneledVIP(node, previous netip.Addr) (netip.Addr, bool) {
 	}
 	return netip.Addr{}, false
 }
+
+// tunneledNodeFails implements tunnels.Config.NodeFails.
+func (d *Director) tunneledNodeFails(node netip.Addr) bool {
+	return d.Plans.Health.Report(plan.TunneledNodeProbe(node)).Status == health.Down
+}
+
+// TunnelProven is tunnels.Checker.Proven.
+func (d *Director) TunnelProven(node netip.Addr) bool { return d.tunnels.Proven(node) }
 
 func (d pipelineOwner) PeerStatuses(desired plan.Desired) programmer.PeerStatuses {
 	if s := d.current(); s != nil {

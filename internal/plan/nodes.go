@@ -159,12 +159,16 @@ func (r *resolver) nodeChecks(vs *parsed.VirtualServer, c *candidate) []Check {
 	probed := c.delivery
 	if c.method.Kernel == netstate.TUN {
 		probed = c.node
-		probe = health.Probe{Target: health.Target{Type: health.RemoteNode, Addr: c.node, Port: agentPort}, Schedule: remoteSchedule}
+		probe = remoteProbe(c.node)
 	}
 	if r.snapshot.Nodes[c.pod.Node].DeliveryProbe {
 		probe.Target.Server = netip.AddrPortFrom(probed, netstate.DeliveryProbePort)
 	}
 	return []Check{{Name: "node", InitiallyUp: true, Probe: probe, OnFailure: vs.Policy.OnNodeFailure}}
+}
+
+func remoteProbe(node netip.Addr) health.Probe {
+	return health.Probe{Target: health.Target{Type: health.RemoteNode, Addr: node, Port: agentPort}, Schedule: remoteSchedule}
 }
 
 // DeliveryProbe returns the check of one of Nodes. It equals that of the node's pods, so it runs only once.

@@ -35,6 +35,13 @@ func (r *resolver) tunnelChecks(vs *parsed.VirtualServer, c *candidate, protocol
 	return []Check{{Name: c.pod.Node, InitiallyUp: true, Probe: probe, OnFailure: onFailure}}
 }
 
+// TunneledNodeProbe returns the check of the node itself that accompanies each check of its tunnel.
+func TunneledNodeProbe(node netip.Addr) health.Probe {
+	probe := remoteProbe(node)
+	probe.Target.Server = netip.AddrPortFrom(node, netstate.DeliveryProbePort)
+	return probe
+}
+
 // persistsAtZero reports whether a service's clients keep returning to a server at weight 0.
 func (s *Snapshot) persistsAtZero(service netstate.Service) bool {
 	return service.Persistence > 0 && s.Pool != nil && s.Pool.Spec.IPVS.PersistenceAtZeroWeight == v1alpha1.PersistenceAtZeroWeightKeep

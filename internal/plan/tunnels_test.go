@@ -2,6 +2,7 @@ package plan
 
 import (
 	"net/netip"
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -79,4 +80,14 @@ func TestOnlyTunnelsAreChecked(t *testing.T) {
 			t.Errorf("ChecksTunnel(%s) = %t, want %t", node, got, want)
 		}
 	}
+}
+
+func TestTunneledNodeProbeIsPlanned(t *testing.T) {
+	want := TunneledNodeProbe(netip.MustParseAddr(remoteNode))
+	for _, checks := range mustPlan(t, tunneledSnapshot(true)).Checks {
+		if slices.Contains(probesOf(checks), want) {
+			return
+		}
+	}
+	t.Errorf("the plan lacks the probe %+v", want)
 }

@@ -76,7 +76,7 @@ type ServerProbe struct {
 	VIP       Reply `json:"vip,omitempty"`
 	OtherPort Reply `json:"otherPort,omitempty"`
 	// Tunnel is the reply to a probe through the tunnel to a node. Its rules answer with a reset, so a working
-	// tunnel yields Refused. Directors up to 0.8.0 omit it.
+	// tunnel yields Refused. It is omitted if clients have shown that only probes are lost, and by directors up to 0.8.0.
 	Tunnel Reply `json:"tunnel,omitempty"`
 	// Routed counts the recent connections of clients outside the director's L2 network.
 	Routed Handshakes `json:"routed,omitzero"`

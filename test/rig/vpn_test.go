@@ -31,8 +31,9 @@ func TestVPN(t *testing.T) {
 	ipv6 := &vpnService{name: "ipv6", ipv6: true, nodes: beside(s.hidden)}
 	alone := &vpnService{name: "alone", nodes: []*rigtest.Node{s.hidden}}
 	firewalled := &vpnService{name: "firewalled", nodes: beside(s.firewalled)}
+	idle := &vpnService{name: "idle", nodes: beside(s.firewalled)}
 	annotated := &vpnService{name: "annotated", nodes: beside(s.meshed), annotations: map[string]string{v1alpha1.AnnotationForwardingMethod: "Node"}}
-	s.expose(t, hidden, meshed, ipv6, alone, firewalled, annotated)
+	s.expose(t, hidden, meshed, ipv6, alone, firewalled, idle, annotated)
 	twins := []*vpnService{s.twinOf(t, hidden, "192.168.11.150"), s.twinOf(t, meshed, "192.168.11.151")}
 
 	t.Run("before any client", func(t *testing.T) {
@@ -59,6 +60,8 @@ func TestVPN(t *testing.T) {
 			wantLVS(t, "why svc/"+v.name, 1, "TunnelBroken", node, "forwarding-method: ClusterProxy")
 		}
 		s.awaitReadiness(t, firewalled, "True", v1alpha1.ReasonReady)
+		// The clients of another Service have shown that its tunnel works.
+		wantLVS(t, "why svc/idle", 0)
 	})
 	t.Run("a takeover", func(t *testing.T) {
 		active, standby := s.roles(t)

@@ -25,9 +25,9 @@ const (
 type history struct {
 	probedAt time.Time
 	misses   int
-	// silentSince is the end of the first unanswered probe, or zero.
+	// silentSince is the end of the first unanswered probe or of the node's latest outage, or zero.
 	silentSince time.Time
-	// provenAt is the latest handshake since then. It shows that only the probes are lost.
+	// provenAt is the latest handshake during the silence. It shows that only the probes are lost.
 	provenAt time.Time
 	// firstAttempt and lastAttempt span the unanswered SYNs of clients since the last trial.
 	firstAttempt, lastAttempt time.Time
@@ -58,6 +58,14 @@ func (h *history) addAttempt(at time.Time) {
 	if h.follows(at) && !h.proven(at) && at.After(h.lastAttempt) {
 		h.firstAttempt = cmp.Or(h.firstAttempt, at)
 		h.lastAttempt = at
+	}
+}
+
+// addOutage discards the attempts that fail because the node is down. They would delay its return.
+func (h *history) addOutage(now time.Time) {
+	if h.misses > 0 && !h.broken() {
+		h.silentSince = now
+		h.firstAttempt, h.lastAttempt = time.Time{}, time.Time{}
 	}
 }
 

@@ -1,7 +1,7 @@
 // Package tunnels implements the check health.Tunnel, which finds the nodes behind a router whose pods no client
 // can reach, such as those that only a VPN connects.
 //
-// Neither kind of evidence suffices alone. A firewall may drop only the probe or its reply, and a scanner or a
+// Neither kind of evidence suffices alone. A firewall may drop only the probe or its reply, and a SYN flood or a
 // client that a NetworkPolicy refuses completes no handshake with a working node. A tunnel is therefore broken only if
 // its probes and its clients both get no answer. Start with Checker.Check; history.go has the decisions.
 package tunnels
@@ -48,7 +48,9 @@ type Config struct {
 	VIP func(node, previous netip.Addr) (netip.Addr, bool)
 	// Probe is like vipprobe.Prober.Tunnel.
 	Probe func(ctx context.Context, node, vip netip.Addr) (answered bool, err error)
-	Log   *slog.Logger
+	// NodeFails reports whether the node's own check is down.
+	NodeFails func(node netip.Addr) bool
+	Log       *slog.Logger
 }
 
 // Checker has one result for each node, which applies to all its VIPs and protocols. Check may be used concurrently.
@@ -82,6 +84,9 @@ func (c *Checker) Check(ctx context.Context, target health.Target) (health.Feedb
 	if known.probeDue(time.Now()) {
 		known = c.probe(ctx, target.Addr, known.vip)
 	}
+	if c.cfg.NodeFails(target.Addr) {
+		known = c.update(target.Addr, func(t *tunnel, now time.Time) { t.addOutage(now) })
+	}
 	if known.broken() {
 		return health.Feedback{}, errBroken
 	}
@@ -105,6 +110,14 @@ func (c *Checker) probe(ctx context.Context, node, previous netip.Addr) tunnel {
 			t.addProbe(answered, now)
 		}
 	})
+}
+
+// Proven reports whether a client has shown that the tunnel to a node works, although its probes get no reply.
+func (c *Checker) Proven(node netip.Addr) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t := c.tunnels[node]
+	return t != nil && t.proven(time.Now())
 }
 
 // update changes a tunnel under the lock, and returns a copy.

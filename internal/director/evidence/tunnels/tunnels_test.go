@@ -22,6 +22,8 @@ type phase struct {
 	// answers and err are the result of a probe.
 	answers bool
 	err     error
+	// nodeFails is the result of the node's own check.
+	nodeFails bool
 	// Every second, a client completes a handshake with the node, or one has been waiting for waits.
 	completes bool
 	waits     time.Duration
@@ -62,9 +64,10 @@ func (n *network) AllWaiting() (map[netstate.Path]time.Duration, error) {
 
 func (n *network) run(t *testing.T, phases []phase) {
 	checker := New(Config{
-		VIP:   func(_, _ netip.Addr) (netip.Addr, bool) { return vip, true },
-		Probe: func(context.Context, netip.Addr, netip.Addr) (bool, error) { return n.answers, n.err },
-		Log:   slog.New(slog.DiscardHandler),
+		VIP:       func(_, _ netip.Addr) (netip.Addr, bool) { return vip, true },
+		Probe:     func(context.Context, netip.Addr, netip.Addr) (bool, error) { return n.answers, n.err },
+		NodeFails: func(netip.Addr) bool { return n.nodeFails },
+		Log:       slog.New(slog.DiscardHandler),
 	})
 	var broken, onTrial bool
 	for i, p := range phases {
@@ -117,6 +120,18 @@ func TestChecker(t *testing.T) {
 			{length: 2 * minute, onTrial: true},
 			{length: minute, completes: true}, {length: hour, waits: second},
 		},
+		"a reboot": {
+			{length: minute, answers: true}, {length: 2 * second, waits: second}, {length: 3 * minute, nodeFails: true, waits: second},
+			{length: second, answers: true, waits: 2 * second}, {length: minute, answers: true},
+		},
+		"a reboot removes the route": {
+			{length: minute, answers: true}, {length: 3 * minute, nodeFails: true, err: vipprobe.ErrNoRoute}, {length: minute, answers: true},
+		},
+		"a firewall, and a reboot before any client": {
+			{length: minute}, {length: 2 * second, waits: second}, {length: 3 * minute, nodeFails: true, waits: second},
+			{length: second, waits: 2 * second}, {length: hour},
+		},
+		"a VPN, and a reboot": {fails, {length: 3 * minute, nodeFails: true, broken: true}, {length: minute, broken: true}},
 		"trials become rarer": {
 			fails, {length: 11 * minute, onTrial: true}, fails, {length: 19 * minute, broken: true}, {length: 2 * minute, onTrial: true},
 			{length: 6 * second, answers: true},

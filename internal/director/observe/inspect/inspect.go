@@ -50,6 +50,8 @@ type Inspector struct {
 	Dropped func([]netstate.GuardKey) ([]uint64, error)
 	// Link returns the interface of a VIP, or nil while there is none.
 	Link func(vip netip.Addr) *vipcheck.Link
+	// TunnelProven reports whether clients have shown that the tunnel to a node loses only probes.
+	TunnelProven func(node netip.Addr) bool
 }
 
 // VIPs implements export.Director.

@@ -50,7 +50,7 @@ func (i *Inspector) Probe(ctx context.Context, port telemetry.Port, senders tele
 	for n := range servers {
 		wg.Go(func() {
 			result.Servers[n] = p.server(ctx, &servers[n])
-			if node := servers[n].Address.Addr(); desired.ChecksTunnel(node) {
+			if node := servers[n].Address.Addr(); desired.ChecksTunnel(node) && !i.TunnelProven(node) {
 				result.Servers[n].Tunnel = p.tunnel(ctx, node)
 			}
 		})
