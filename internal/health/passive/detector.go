@@ -149,8 +149,11 @@ func (d *Detector) Run(ctx context.Context) {
 // poll investigates the paths that have waited too long, and returns the time until the next poll.
 func (d *Detector) poll() (time.Duration, error) {
 	hasTrials := len(d.trials) > 0
-	if err := d.survey(); err != nil || len(d.completed) == 0 && !hasTrials {
+	if err := d.survey(); err != nil {
 		return slowInterval, err
+	}
+	if len(d.completed) == 0 && !hasTrials {
+		return slowInterval, nil
 	}
 	read := d.cfg.Kernel.Waiting
 	if hasTrials {
@@ -233,9 +236,9 @@ func (d *Detector) investigate(path netstate.Path, waiting map[netstate.Path]tim
 		return true
 	}
 	for _, service := range d.servicesTo(path.To) {
-		control, age, found := d.control(service, waiting)
+		control, found := d.control(service, waiting)
 		for _, server := range service.On(path) {
-			if !found || !d.hasRoom(service, server) || !d.canCompare(server, age) {
+			if !found || !d.hasRoom(service, server) || !d.canCompare(server, d.handshakeAge(control)) {
 				continue
 			}
 			if !d.suspects.TryGo(func() error { d.confirm(service, server, control, trust); return nil }) {
@@ -257,25 +260,30 @@ func (d *Detector) canCompare(server ejection.Server, controlAge time.Duration) 
 	return !latest.undecided(d.surveyedAt.Add(-controlAge))
 }
 
-// control returns the server of a service that most recently completed a handshake, among those that are not under
-// suspicion and answer probes. It also returns the age of that handshake, or idle.
-func (d *Detector) control(service ejection.Service, waiting map[netstate.Path]time.Duration) (best ejection.Server, bestAge time.Duration, found bool) {
+// handshakeAge returns the age of the latest handshake of a server, or idle.
+func (d *Detector) handshakeAge(server ejection.Server) time.Duration {
+	if age, completes := d.completed[server.Path]; completes {
+		return age
+	}
+	return idle
+}
+
+// control returns the server of a service that most recently completed a handshake, among those
+// that are not under suspicion and answer probes.
+func (d *Detector) control(service ejection.Service, waiting map[netstate.Path]time.Duration) (best ejection.Server, found bool) {
 	ejected := d.Ejected(service[0].Key.Service.Key)
 	// The pods of a node share a path, and one of them may be dead. A random order finds another.
 	for _, i := range rand.Perm(len(service)) {
 		server := service[i]
-		age, completes := d.completed[server.Path]
-		if !completes {
-			age = idle
-		}
 		_, suspected := waiting[server.Path]
 		_, out := ejected[server.Key]
 		isUsable := !suspected && !out && d.probes.trust(server.Path) != unreachable
-		if isUsable && (!found || age < bestAge) {
-			best, bestAge, found = server, age, true
+		isBetter := !found || d.handshakeAge(server) < d.handshakeAge(best)
+		if isUsable && isBetter {
+			best, found = server, true
 		}
 	}
-	return best, bestAge, found
+	return best, found
 }
 
 // confirm ejects a server if its probe fails and that of the control passes. If both fail, the cause

@@ -118,7 +118,8 @@ func TestChecker(t *testing.T) {
 			fails,
 			{length: 9 * minute, broken: true},
 			{length: 2 * minute, onTrial: true},
-			{length: minute, completes: true}, {length: hour, waits: second},
+			{length: minute, completes: true},
+			{length: hour, waits: second},
 		},
 		"a reboot": {
 			{length: minute, answers: true}, {length: 2 * second, waits: second}, {length: 3 * minute, nodeFails: true, waits: second},
