@@ -5,15 +5,16 @@ package kernel_test
 import (
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/nftables"
+	"github.com/google/nftables/binaryutil"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/health/passive"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
 )
@@ -97,34 +98,29 @@ func TestHandshakesThroughATunnelAndToAPod(t *testing.T) {
 	wantHandshakes(t, node, nil, pod4+":8080 via "+pod4, "["+pod6+"]:8080 via "+pod6)
 }
 
-// On a quiet Service, scanners may be the only evidence that a tunnel works.
-func TestHandshakesOfASYNScanThroughATunnel(t *testing.T) {
+// A stateful firewall sees no SYN, because that is in the tunnel. If it rejects the reply, its reset has the client's address.
+func TestHandshakesThatAFirewallResetsAreNotComplete(t *testing.T) {
 	r := newRemote(t)
 	r.forward(t)
+	conn := dialNFT(t, r.router)
+	table := conn.AddTable(&nftables.Table{Name: "firewall", Family: nftables.TableFamilyINet})
+	chain := conn.AddChain(&nftables.Chain{Table: table, Name: "forward", Hooknum: nftables.ChainHookForward, Priority: nftables.ChainPriorityFilter})
+	conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: []expr.Any{
+		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, &expr.Cmp{Register: 1, Data: []byte{unix.IPPROTO_TCP}},
+		&expr.Ct{Key: expr.CtKeySTATE, Register: 1}, &expr.Cmp{Register: 1, Data: binaryutil.NativeEndian.PutUint32(expr.CtStateBitINVALID)},
+		&expr.Reject{Type: unix.NFT_REJECT_TCP_RST},
+	}})
+	flush(t, conn)
 	o := observeHandshakes(t, open(t, r.director).Guard.Handshakes())
-	for _, address := range families {
-		// The first packets wait for ARP or NDP, for longer than the scan does.
-		count(t, r.client, "tcp", address, 1)
-	}
-	for _, set := range []string{"handshake-completed4", "handshake-completed6"} {
-		err := r.director.Do(func() error {
-			conn := new(nftables.Conn)
-			conn.FlushSet(&nftables.Set{Table: &nftables.Table{Name: "lvs-operator", Family: nftables.TableFamilyINet}, Name: set})
-			return conn.Flush()
-		})
-		if err != nil {
-			t.Fatal(err)
+	for family, address := range families {
+		// The first packets wait for ARP or NDP, so the limit allows for a second SYN.
+		if _, err := r.client.ConnectFrom(2000, "tcp", address, 1500*time.Millisecond); err == nil {
+			t.Fatalf("the firewall lets %s replies pass", family)
 		}
 	}
-	// The rules ignore a server's new connections for 50 ms after a completed handshake.
-	time.Sleep(100 * time.Millisecond)
-	for _, address := range families {
-		if err := r.client.Do(func() error { return passive.Probe(netip.MustParseAddrPort(address)) }); err != nil {
-			t.Fatal(err)
-		}
+	if got := pathsOf(t, o.Completed); len(got) > 0 {
+		t.Errorf("completed: %q, although no client got a reply", got)
 	}
-	time.Sleep(100 * time.Millisecond) // The client's kernel sends the resets.
-	wantHandshakes(t, o, nil, "192.0.2.100:80 via 198.51.100.31", "[2001:db8::100]:80 via 2001:db8:2::31")
 }
 
 func TestHandshakesForgetTheClientsOfAnEarlierProcess(t *testing.T) {

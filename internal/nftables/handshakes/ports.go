@@ -41,9 +41,9 @@ func recordAnswer(f nft.Family, p nft.TCPPacket) nft.Expr {
 	return nft.All(port.In(attempted.of(f)), port.DeleteFrom(returning.of(f)), answered.update(f, port))
 }
 
-// endsScan matches the reset of a SYN scan, which counts as an answer: the scanner sends it only after a SYN-ACK.
-func endsScan(f nft.Family, p nft.TCPPacket) nft.Expr {
-	return nft.All(p.FlagsAre(nft.TCPRST, nft.TCPRST), nft.Key(p.Saddr, p.SPort).In(clients.of(f)))
+// recordReset counts a SYN scan as answered: the scanner resets a connection only after a SYN-ACK.
+func recordReset(f nft.Family, p nft.TCPPacket) nft.Rule {
+	return f.Rule("RST", p.FlagsAre(nft.TCPRST, nft.TCPRST), nft.Key(p.Saddr, p.SPort).In(clients.of(f)), recordAnswer(f, p))
 }
 
 // forgetClients removes the clients that the kernel has recorded for an earlier process. A port may have had another

@@ -82,14 +82,13 @@ func afterIPVS(table *nftables.Table) []nft.Chain {
 	syn := synChain.In(table)
 	tunneled := tunneledChain.In(table)
 	for _, f := range nft.Families {
-		syn.Add(recordSYN(f, f.TCP(), f.NextHop()), f.Rule("RST", endsScan(f, f.TCP()), recordAnswer(f, f.TCP())))
+		syn.Add(recordSYN(f, f.TCP(), f.NextHop()), recordReset(f, f.TCP()))
 		direct.Add(f.Rule("ACK", recordACK(f, f.TCP(), f.NextHop())))
 		// A packet with IP options yields a path that matches no real server.
 		inner := f.InnerTCP()
 		tunneled.Add(recordSYN(f, inner, f.Daddr()),
 			f.Rule("ACK", inner.FlagsAre(nft.TCPSYN|nft.TCPRST|nft.TCPPSH, 0), recordACK(f, inner, f.Daddr())),
-			// On a quiet Service, a scan may be the only evidence that a tunnel works.
-			f.Rule("RST", endsScan(f, inner), recordCompletion(f, nft.Key(inner.Daddr, inner.DPort, f.Daddr())), recordAnswer(f, inner)))
+			recordReset(f, inner))
 	}
 	entry := Chain.In(table,
 		nft.NewRule("TCP without data", nft.TCPFlagsAre(nft.TCPPSH, 0), directChain.Goto()),

@@ -1,7 +1,7 @@
 // Package tunnels implements the check health.Tunnel, which finds the nodes behind a router whose pods no client
 // can reach, such as those that only a VPN connects.
 //
-// Neither kind of evidence suffices alone. A firewall may drop only the probe or its reply, and a SYN flood or a
+// Neither kind of evidence suffices alone. A firewall may drop only the probe or its reply, and a scanner or a
 // client that a NetworkPolicy refuses completes no handshake with a working node. A tunnel is therefore broken only if
 // its probes and its clients both get no answer. Start with Checker.Check; history.go has the decisions.
 package tunnels
