@@ -85,6 +85,7 @@ type ServerProbe struct {
 }
 
 // Handshakes counts TCP connections by whether the client has acknowledged the server's reply.
+// For other protocols, Completed counts all flows, and is no evidence of a reply.
 type Handshakes struct {
 	Completed int `json:"completed"`
 	HalfOpen  int `json:"halfOpen"`

@@ -29,7 +29,9 @@ func (e *evidence) nodeTunnels() (finding, bool) {
 	}
 	for _, h := range e.hops() {
 		probe := h.fromDirector
-		if probe.Tunnel != telemetry.Silent || sum(probe.Routed, probe.OnLink).Completed > 0 {
+		// Directors count every flow of another protocol as completed, although they see no reply.
+		clientsGetReplies := e.target.IsTCP() && sum(probe.Routed, probe.OnLink).Completed > 0
+		if probe.Tunnel != telemetry.Silent || clientsGetReplies {
 			continue
 		}
 		// A firewall may drop only the probe, so this is no failure until clients fail too.

@@ -23,6 +23,7 @@ func TestTunnelToNode(t *testing.T) {
 		{"the remedy", []change{ofService, withPod, avoided}, "TunnelBroken", "forwarding-method: ClusterProxy"},
 		{"no client has tried", []change{ofService, withPod, probeGets(telemetry.Silent)}, "unknown", "tunnel to node worker"},
 		{"UDP", []change{ofService, withPod, overUDP, probeGets(telemetry.Silent)}, "unknown", "forwarding-method: ClusterProxy"},
+		{"UDP clients send", []change{ofService, withPod, overUDP, probeGets(telemetry.Silent), clientsConnect}, "unknown", "tunnel to node worker"},
 		{"a firewall drops only the probe", []change{ofService, withPod, probeGets(telemetry.Silent), clientsConnect}, "ok", ""},
 		{"it answers", []change{ofService, withPod, probeGets(telemetry.Refused)}, "ok", ""},
 	})
