@@ -45,7 +45,7 @@ func TestVPN(t *testing.T) {
 		// This host never sees a reply, like the source of a SYN flood.
 		addTable(t, network.RS1, "deaf", "type filter hook input priority 0\ntcp sport 80 drop")
 		for _, v := range []*vpnService{hidden, meshed, ipv6, firewalled} {
-			rigtest.Traffic(t, network.Client, load.Options{Address: v.address, Rate: 1})
+			s.UnansweredTraffic(t, load.Options{Address: v.address, Rate: 1})
 		}
 		rigtest.Traffic(t, network.RS1, load.Options{Address: firewalled.address, Rate: 2})
 		time.Sleep(time.Minute)
@@ -66,7 +66,7 @@ func TestVPN(t *testing.T) {
 	t.Run("a takeover", func(t *testing.T) {
 		active, standby := s.roles(t)
 		for _, v := range []*vpnService{hidden, meshed, ipv6, firewalled} {
-			rigtest.Traffic(t, network.Client, load.Options{Address: v.address, Rate: 1})
+			s.UnansweredTraffic(t, load.Options{Address: v.address, Rate: 1})
 		}
 		active.Cordon(t, true)
 		s.AwaitHolder(t, standby)
@@ -84,7 +84,7 @@ func TestVPN(t *testing.T) {
 		s.separateSites(t)
 		s.lan.Manager.Flags = []string{"--services-forwarding-method=ClusterProxy"}
 		s.lan.Manager.Replace(t)
-		rigtest.Traffic(t, network.Client, load.Options{Address: annotated.address, Rate: 1})
+		s.UnansweredTraffic(t, load.Options{Address: annotated.address, Rate: 1})
 		// Only the directors' forwarding uses the tunnel.
 		s.awaitReadiness(t, annotated, "True", "TunnelBroken", "node "+s.meshed.Name)
 		for _, v := range []*vpnService{hidden, meshed, alone} {

@@ -34,9 +34,24 @@ func Requests(t *testing.T, address string, n int) load.Summary {
 // because such a summary shows no loss and no outage. The default network is TCP.
 func Traffic(t *testing.T, host string, options load.Options) (stop func() load.Summary) {
 	t.Helper()
+	options.Dial = network.Dial(host)
+	return startTraffic(t, host, options)
+}
+
+// UnansweredTraffic is Traffic from the client for TCP requests that may get no reply. IPVS keeps such a connection
+// for a minute, and sends a new one from the same port to the same server even at weight 0. These requests
+// therefore use ports that no later request does.
+func (r *Rig) UnansweredTraffic(t *testing.T, options load.Options) {
+	t.Helper()
+	options.Dial = network.DialFrom(network.Client, r.ports.next)
+	startTraffic(t, network.Client, options)
+}
+
+func startTraffic(t *testing.T, host string, options load.Options) (stop func() load.Summary) {
+	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	began := time.Now()
-	options.Dial, options.MaxStall = network.Dial(host), maxStall
+	options.MaxStall = maxStall
 	recorder, wait := load.Start(ctx, options)
 	summarize := sync.OnceValue(func() load.Summary {
 		cancel()
