@@ -54,6 +54,7 @@ func (w *Writer) Close() error {
 
 func (w *Writer) run() {
 	delays := backoff.New(w.interval, max(w.interval, maxBackoff))
+	var pacer wakeup.Pacer
 	for {
 		select {
 		case <-w.closing:
@@ -68,7 +69,7 @@ func (w *Writer) run() {
 		}
 		select {
 		case <-w.closing:
-		case <-time.After(max(delays.Next(), restFactor*time.Since(start))):
+		case <-time.After(max(delays.Next(), pacer.Pause(restFactor, time.Since(start)))):
 		}
 	}
 }

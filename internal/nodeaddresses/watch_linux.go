@@ -78,18 +78,19 @@ func (w *Watcher) listAndWatch(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("watching addresses: %w", err)
 	}
+	var pacer wakeup.Pacer
 	for {
 		started := time.Now()
 		all, err := w.Kernel.List()
 		if err != nil {
 			return fmt.Errorf("listing addresses: %w", err)
 		}
-		took := time.Since(started)
+		pause := pacer.Pause(listCostFactor, time.Since(started))
 		w.set(Own(all))
 		if _, open := <-changes; !open {
 			return errors.New("the address watch ended")
 		}
-		wakeup.Sleep(ctx, max(batchDelay, listCostFactor*took))
+		wakeup.Sleep(ctx, max(batchDelay, pause))
 	}
 }
 

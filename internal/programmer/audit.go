@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 const (
@@ -25,11 +26,14 @@ const (
 )
 
 // AuditPause returns the pause after a dump of the kernel's tables that took the given time.
-func AuditPause(took time.Duration) time.Duration { return max(AuditInterval, auditBackoff*took) }
+func AuditPause(pacer *wakeup.Pacer, took time.Duration) time.Duration {
+	return max(AuditInterval, pacer.Pause(auditBackoff, took))
+}
 
 func (w *Worker) audit(ctx context.Context) {
 	timer := time.NewTimer(AuditInterval)
 	defer timer.Stop()
+	var pacer wakeup.Pacer
 	for {
 		select {
 		case <-ctx.Done():
@@ -44,7 +48,7 @@ func (w *Worker) audit(ctx context.Context) {
 		w.urgent.Wait(ctx)
 		start := time.Now()
 		suspects := w.findDrift(ctx)
-		pause := AuditPause(time.Since(start))
+		pause := AuditPause(&pacer, time.Since(start))
 		for keys := range slices.Chunk(suspects, auditBatch) {
 			w.urgent.Wait(ctx)
 			select {

@@ -23,7 +23,7 @@ type serviceAudit struct {
 	requested wakeup.Signal
 
 	nextRead time.Time
-	lastRead time.Duration
+	reads    wakeup.Pacer
 	// previous and older are the results of the last two reads.
 	previous, older map[netstate.Key]uint64
 }
@@ -32,7 +32,7 @@ func newServiceAudit(table ServiceTable) serviceAudit {
 	if table == nil {
 		return serviceAudit{}
 	}
-	return serviceAudit{table: table, requested: wakeup.NewSignal()}
+	return serviceAudit{table: table, requested: wakeup.NewSignal(), reads: wakeup.Pacer{DiscountFirst: true}}
 }
 
 // AuditServices reconciles the VIPs whose IPVS services have changed. It never blocks.
@@ -49,10 +49,7 @@ func (a *serviceAudit) suspects(ctx context.Context) []netstate.Key {
 	if err != nil {
 		return nil
 	}
-	// One slow read may only mean that the process stalled.
-	took := time.Since(start)
-	a.nextRead = start.Add(tableBackoff * min(took, a.lastRead))
-	a.lastRead = took
+	a.nextRead = start.Add(a.reads.Pause(tableBackoff, time.Since(start)))
 	keys := slices.Concat(differingKeys(a.previous, current), differingKeys(a.older, a.previous))
 	a.older = a.previous
 	a.previous = current

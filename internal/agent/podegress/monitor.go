@@ -73,6 +73,8 @@ type Monitor struct {
 	log     *slog.Logger
 
 	wakeProbes, wakeSamples wakeup.Signal
+	// samples belongs to the loop that calls sample.
+	samples wakeup.Pacer
 
 	mu    sync.Mutex
 	paths map[netip.Addr]*path
@@ -81,7 +83,10 @@ type Monitor struct {
 
 // NewMonitor returns a Monitor that calls changed when a result of Problem changes. changed must not block.
 func NewMonitor(kernel Kernel, changed func(), log *slog.Logger) *Monitor {
-	return &Monitor{kernel: kernel, changed: changed, log: log, wakeProbes: wakeup.NewSignal(), wakeSamples: wakeup.NewSignal()}
+	return &Monitor{
+		kernel: kernel, changed: changed, log: log,
+		wakeProbes: wakeup.NewSignal(), wakeSamples: wakeup.NewSignal(), samples: wakeup.Pacer{DiscountFirst: true},
+	}
 }
 
 // SetPlan sets the VIPs to test.
@@ -202,7 +207,7 @@ func (m *Monitor) sample() time.Duration {
 		p.silence.record(p.usage, usage[vip])
 		p.usage = usage[vip]
 	})
-	return max(sampleInterval, samplePause*time.Since(start))
+	return max(sampleInterval, m.samples.Pause(samplePause, time.Since(start)))
 }
 
 // Test probes one VIP now, with one retry.

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 const (
@@ -25,6 +26,8 @@ type connectionCounts = map[netstate.DestinationKey]netstate.Connections
 type census struct {
 	dumps singleflight.Group
 	last  atomic.Pointer[censusResult]
+	// pacer belongs to the running dump.
+	pacer wakeup.Pacer
 }
 
 type censusResult struct {
@@ -44,7 +47,7 @@ func (c *census) read(ctx context.Context, dump func() (connectionCounts, error)
 		start := time.Now()
 		counts, err := dump()
 		if err == nil {
-			c.last.Store(&censusResult{counts, start.Add(reuseFactor * time.Since(start))})
+			c.last.Store(&censusResult{counts, start.Add(c.pacer.Pause(reuseFactor, time.Since(start)))})
 		}
 		return nil, err
 	})

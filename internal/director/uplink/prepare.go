@@ -110,6 +110,7 @@ func (p *Preparer) Reset() { p.reset.Notify() }
 // node's facts.
 func (p *Preparer) Run(ctx context.Context, pool state.Pool, inspected func()) {
 	deleted, failures := false, failureStreak{}
+	var pacer wakeup.Pacer
 	for ctx.Err() == nil {
 		start := time.Now()
 		facts, err := p.prepare(ctx, pool)
@@ -133,7 +134,7 @@ func (p *Preparer) Run(ctx context.Context, pool state.Pool, inspected func()) {
 			p.cfg.Worker.EnqueueAll()
 			deleted = false
 		}
-		delay := programmer.AuditPause(time.Since(start))
+		delay := programmer.AuditPause(&pacer, time.Since(start))
 		switch {
 		case tolerated, err == nil && !facts.IPVS:
 			// In the second case IPVS was loaded after the facts were read. Until they are read

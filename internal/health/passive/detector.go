@@ -91,12 +91,13 @@ type Detector struct {
 	// services caches Config.Services during one poll.
 	services              map[netip.AddrPort][]ejection.Service
 	busyUntil, nextSurvey time.Time
-	lastSurvey            time.Duration
+	reads, surveys        wakeup.Pacer
 }
 
 // New returns a Detector.
 func New(cfg Config) *Detector {
 	d := &Detector{cfg: cfg, trials: trials{}, suspectedAt: map[netstate.Path]time.Time{}, services: map[netip.AddrPort][]ejection.Service{}}
+	d.surveys.DiscountFirst = true
 	for _, tasks := range d.taskGroups() {
 		tasks.SetLimit(maxTasks)
 	}
@@ -164,7 +165,7 @@ func (d *Detector) poll() (time.Duration, error) {
 	if err != nil {
 		return slowInterval, err
 	}
-	pause := max(busyInterval, (readBackoff * time.Since(start)).Truncate(busyInterval))
+	pause := max(busyInterval, d.reads.Pause(readBackoff, time.Since(start)).Truncate(busyInterval))
 	maps.DeleteFunc(waiting, func(_ netstate.Path, age time.Duration) bool { return age < maxHandshake })
 	maps.DeleteFunc(d.suspectedAt, func(_ netstate.Path, at time.Time) bool { return start.Sub(at) >= slowInterval })
 	for path := range waiting {
@@ -198,10 +199,7 @@ func (d *Detector) survey() (err error) {
 			d.verify(path)
 		}
 	}
-	// One slow survey may only mean that the process stalled.
-	took := time.Since(start)
-	d.nextSurvey = start.Add(max(slowInterval-busyInterval/2, readBackoff*min(took, d.lastSurvey)))
-	d.lastSurvey = took
+	d.nextSurvey = start.Add(max(slowInterval-busyInterval/2, d.surveys.Pause(readBackoff, time.Since(start))))
 	return nil
 }
 

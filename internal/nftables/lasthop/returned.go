@@ -82,6 +82,7 @@ func parseReturned(key []byte) (p flows.Packet, ok bool) {
 
 // FollowReturned deletes the conntrack entries of returned packets, until ctx ends. Their clients then reach a local pod.
 func (h *LastHop) FollowReturned(ctx context.Context, log *slog.Logger) {
+	var pacer wakeup.Pacer
 	for wakeup.SleepUntilTick(ctx, h.returnedInterval()) {
 		packets, start := h.returned(), time.Now()
 		if len(packets) == 0 {
@@ -91,7 +92,7 @@ func (h *LastHop) FollowReturned(ctx context.Context, log *slog.Logger) {
 			log.Warn("Failed to delete the conntrack entries of returned packets", "error", err)
 		}
 		// The wait for the next tick is part of the pause.
-		wakeup.Sleep(ctx, returnedPause*time.Since(start)-h.returnedInterval())
+		wakeup.Sleep(ctx, pacer.Pause(returnedPause, time.Since(start))-h.returnedInterval())
 	}
 }
 

@@ -92,6 +92,7 @@ type Checker struct {
 	// suspects are the services that a chain appears to drop, as of a search that expires at suspectsUntil.
 	suspects      map[netstate.ServiceKey]*telemetry.Chain
 	suspectsUntil time.Time
+	searches      wakeup.Pacer
 
 	mu sync.Mutex
 	// dropped is replaced, never modified.

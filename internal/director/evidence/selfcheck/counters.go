@@ -57,7 +57,7 @@ func (c *Checker) keepSuspects(ctx context.Context, services []netstate.ServiceK
 		if c.suspects, err = c.firstChains(ctx, services); err != nil {
 			c.warn(ctx, "Failed to read the node's firewall", "error", err)
 		}
-		c.suspectsUntil = start.Add(min(searchBackoff*time.Since(start), searchInterval))
+		c.suspectsUntil = start.Add(min(c.searches.Pause(searchBackoff, time.Since(start)), searchInterval))
 	}
 	return slices.DeleteFunc(services, func(service netstate.ServiceKey) bool { return c.suspects[service] == nil })
 }

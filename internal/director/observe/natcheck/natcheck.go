@@ -68,10 +68,11 @@ func hasFTPHelper() bool {
 
 // Run polls until ctx ends. It does not read the kernel unless a plan uses NAT.
 func (c *Checker) Run(ctx context.Context) {
+	var pacer wakeup.Pacer
 	for next := time.Now(); wakeup.SleepUntilTick(ctx, pollInterval); {
 		if start := time.Now(); start.After(next) {
 			c.poll(ctx)
-			next = start.Add(pollBackoff * time.Since(start))
+			next = start.Add(pacer.Pause(pollBackoff, time.Since(start)))
 		}
 	}
 }

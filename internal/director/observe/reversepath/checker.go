@@ -69,12 +69,13 @@ func New(env *state.Env, rules Firewall, plans Store) *Checker {
 
 // Run checks until ctx ends. Without an IPv6 VIP, it does not read the firewall.
 func (c *Checker) Run(ctx context.Context) {
+	var pacer wakeup.Pacer
 	for pause := firstSearch; wakeup.SleepUntilTick(ctx, pause); {
 		start := time.Now()
 		if err := c.check(ctx); err != nil && ctx.Err() == nil {
 			c.env.RetryLog.Warn("Failed to search the firewall for a reverse path filter", "error", err)
 		}
-		pause = min(max((searchBackoff*time.Since(start)).Truncate(time.Second), minPause), maxPause)
+		pause = min(max(pacer.Pause(searchBackoff, time.Since(start)).Truncate(time.Second), minPause), maxPause)
 	}
 }
 

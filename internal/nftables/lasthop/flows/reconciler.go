@@ -10,6 +10,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/conntrack"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 const (
@@ -49,6 +50,7 @@ type Reconciler struct {
 	expected, due filters
 	running       bool
 	auditAt       time.Time
+	audits        wakeup.Pacer
 	failure       error
 	elapsed       time.Duration
 }
@@ -57,6 +59,7 @@ type Reconciler struct {
 // must not block.
 func NewReconciler(table Table, from Inherited, changed func()) *Reconciler {
 	r := &Reconciler{table: table, changed: changed, diversions: diversions{}, pods: podConnections{}, auditAt: time.Now()}
+	r.audits.DiscountFirst = true
 	r.desired = &desired{inherited: from.VIPs, sources: map[netip.Addr]bool{}}
 	maps.Copy(r.desired.sources, from.Sources)
 	for _, port := range from.Ports {
@@ -149,7 +152,7 @@ func (r *Reconciler) run(audit bool) {
 		}
 	}
 	if audit {
-		r.auditAt = time.Now().Add(max(auditInterval, auditPause*time.Since(start)))
+		r.auditAt = time.Now().Add(max(auditInterval, r.audits.Pause(auditPause, time.Since(start))))
 	}
 	if len(r.expected) == 0 {
 		r.desired.inherited = nil
