@@ -9,7 +9,9 @@
 //   - observe only reports. No other subpackage may import it.
 //
 // Start with Director.Run. It runs one session for each pool membership, and newSession shows how
-// the parts connect. The parts call each other only through the small interfaces that they declare.
+// the parts connect. A part reaches another through an interface or a function field that it declares,
+// so look in wiring.go for the target of such a call. session.evaluateLoop collects the inputs of the
+// elections, and docs/dev/code-layout.md follows a heartbeat to its announcement.
 //
 // The controllers that cmd/director starts provide the input: they call Join, Leave and SetPeers,
 // and pass plans to Director.Plans. A plan (plan.Desired) is the desired state of one VIP. The
