@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
+	"reflect"
 	"strings"
 	"sync"
 	"unique"
@@ -54,10 +55,8 @@ func Parse(check *v1alpha1.HealthCheck) (Type, Params, error) {
 	if kind == TCP && check.Target == v1alpha1.HealthCheckVirtualAddress {
 		return VIP, Params{}, nil
 	}
-	spec := v1alpha1.HealthCheck{
-		HTTP: check.HTTP, GRPC: check.GRPC, SMTP: check.SMTP, DNS: check.DNS, UDP: check.UDP, TLS: check.TLS,
-	}
-	if spec == (v1alpha1.HealthCheck{}) {
+	spec := OptionsOf(*check)
+	if reflect.ValueOf(&spec).Elem().IsZero() {
 		return kind, Params{}, nil // The common case. Every plan parses all its checks.
 	}
 	if _, err := parse(&spec); err != nil {
@@ -68,6 +67,16 @@ func Parse(check *v1alpha1.HealthCheck) (Type, Params, error) {
 		return "", Params{}, err
 	}
 	return kind, ParamsOf(string(text)), nil
+}
+
+// OptionsOf returns the part of a check that Params hold: what it sends and expects. It clears the fields that plans
+// read for every type, so that a new option reaches its parser without being listed here.
+func OptionsOf(check v1alpha1.HealthCheck) v1alpha1.HealthCheck {
+	var none v1alpha1.HealthCheck
+	check.Name, check.Type, check.Port, check.Target = "", "", 0, ""
+	check.Interval, check.Timeout, check.RetryInterval = none.Interval, none.Timeout, none.RetryInterval
+	check.FailureThreshold, check.SuccessThreshold, check.InitialState = 0, 0, ""
+	return check
 }
 
 // checkFunc performs one attempt, like Checker.Check. It must be safe for concurrent use.

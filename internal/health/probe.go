@@ -41,6 +41,9 @@ const (
 // Portless reports whether checks of this type probe a host instead of a port.
 func (t Type) Portless() bool { return t == ICMP }
 
+// UsesUDP reports whether checks of this type probe a UDP port instead of a TCP port.
+func (t Type) UsesUDP() bool { return t == DNS || t == UDP }
+
 // ChecksNode reports whether the check is one that the operator adds for a node, not one of a tenant.
 func (t Type) ChecksNode() bool { return t == Node || t == RemoteNode || t == Tunnel }
 

@@ -130,7 +130,7 @@ func (c *candidate) belongsToService(target health.Target) bool {
 		return true
 	}
 	protocol := netstate.TCP
-	if target.Type == health.DNS || target.Type == health.UDP {
+	if target.Type.UsesUDP() {
 		protocol = netstate.UDP
 	}
 	return slices.ContainsFunc(slices.Concat(c.ports...), func(p endpointslice.Port) bool {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/netip"
 	"reflect"
-	"slices"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
@@ -74,6 +73,12 @@ func (p Pool) SameLinkSettings(q Pool) bool {
 
 // Equal reports whether q is the same pool with the same settings.
 func (p Pool) Equal(q Pool) bool {
-	return p.Is(q) && p.SameLinkSettings(q) && p.Election == q.Election && p.Gossip == q.Gossip && p.ConnectionSync == q.ConnectionSync &&
-		slices.Equal(p.Within, q.Within) && slices.Equal(p.Gateways, q.Gateways) && reflect.DeepEqual(p.BGP, q.BGP)
+	return reflect.DeepEqual(p.normalized(), q.normalized())
+}
+
+// normalized removes the differences between a pool from the API and the same pool from the checkpoint.
+func (p Pool) normalized() Pool {
+	p.Groups = p.GroupCount()
+	p.Within, p.Gateways = append([]netip.Addr{}, p.Within...), append([]netip.Addr{}, p.Gateways...)
+	return p
 }

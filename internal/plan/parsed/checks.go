@@ -79,7 +79,7 @@ func readCheck(h *v1alpha1.HealthCheck) (Check, error) {
 	}
 	c.Port = uint16(h.Port)
 	c.Protocol = netstate.TCP
-	if h.Type == v1alpha1.HealthCheckUDP || h.Type == v1alpha1.HealthCheckDNS {
+	if health.Type(h.Type).UsesUDP() {
 		c.Protocol = netstate.UDP
 	}
 	var err error

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
+	"github.com/lvs-operator/lvs-operator/internal/health"
 )
 
 const maxChecks = 8
@@ -92,7 +93,9 @@ func (b checkMerger) take(lists [][]Check, check Check, ports []int32) bool {
 
 // request returns what a check sends and expects.
 func request(c Check) v1alpha1.HealthCheck {
-	return v1alpha1.HealthCheck{Type: c.Type, HTTP: c.HTTP, SMTP: c.SMTP, DNS: c.DNS, UDP: c.UDP, TLS: c.TLS}
+	options := health.OptionsOf(c.HealthCheck)
+	options.Type = c.Type
+	return options
 }
 
 // schedule returns a TCP check with the timing of c.
