@@ -49,13 +49,18 @@ func CheckEqual[T any](t *testing.T, name string, equal func(a, b T) bool, ignor
 	if !equal(Filled[T](), Filled[T]()) {
 		t.Fatalf("%s reports a difference between equal values", name)
 	}
+	// t.Helper has no effect inside a loop over an iterator.
+	var problems []string
 	for path, changed := range Changes[T]() {
 		switch same, listed := equal(Filled[T](), changed), Within(path, ignored...); {
 		case same && !listed:
-			t.Errorf("%s misses a change of %s: compare it there, or list it as ignored in this test", name, path)
+			problems = append(problems, fmt.Sprintf("misses a change of %s: handle it there, or list it as ignored in this test", path))
 		case !same && listed:
-			t.Errorf("%s compares %s, which this test lists as ignored", name, path)
+			problems = append(problems, fmt.Sprintf("depends on %s, which this test lists as ignored", path))
 		}
+	}
+	for _, problem := range problems {
+		t.Error(name, problem)
 	}
 }
 
