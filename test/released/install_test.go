@@ -42,7 +42,7 @@ func TestFlagsRemain(t *testing.T) {
 		words := strings.Fields(command)
 		_, help, _ := strings.Cut(output(t, filepath.Join(programs, words[0]), append(words[1:], "--help")...), "Flags:")
 		for flag := range strings.FieldsSeq(flags) {
-			listed := regexp.MustCompile(`^ +(-\w, )?` + flag + ` `).MatchString
+			listed := regexp.MustCompile(`^ +(-\w, )?` + flag + `[ []`).MatchString
 			if !slices.ContainsFunc(strings.Split(help, "\n"), listed) {
 				t.Errorf("%s no longer has %s", command, flag)
 			}
