@@ -8,14 +8,13 @@ COPY . .
 ARG TARGETOS
 ARG TARGETARCH
 RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
-    go build -trimpath -ldflags "-s -w" -o /out/ ./cmd/director ./cmd/realserver ./cmd/manager
+    go build -trimpath -ldflags "-s -w" -o /out/ ./cmd/lvs-operator
+RUN for name in director manager realserver; do ln -s lvs-operator /out/$name; done
 
-# The binaries are static and execute no other programs. The director embeds the public CA
-# certificates.
+# The program is static and executes no other programs. It embeds the public CA certificates.
 FROM scratch
-COPY --from=build /out/director /director
-COPY --from=build /out/realserver /realserver
-COPY --from=build /out/manager /manager
+# COPY follows a link that it is given by name, but keeps the links inside a directory.
+COPY --from=build /out/ /
 # Writing sysctls requires root. Each pod drops all capabilities that it does not need.
 USER 0
 ENTRYPOINT ["/director"]

@@ -29,12 +29,12 @@ tool     = $$($(GO) run ./hack/tool $(1))
 
 IS_LINUX := $(filter Linux,$(shell uname -s))
 # Packages that also compile on macOS, with their tests.
-PORTABLE_PACKAGES := ./api/... ./cmd/kubectl-lvs/... ./cmd/manager ./controllers/... \
+PORTABLE_PACKAGES := ./api/... ./cmd/kubectl-lvs/... ./cmd/manager/... ./controllers/... \
   $(addprefix ./internal/,cilium conditions election/... health ipam netstate plan/... removal telemetry/...) \
   $(addprefix ./hack/,apidocs bench/chart image/... manifests tool typecheck) ./test/architecture ./test/docs ./test/goldenplans
 # Packages whose tests need a kernel with IPVS: they run in two guests.
 KERNEL_PACKAGES_1 := ./internal/kernel ./internal/kernel/loopback ./internal/kernel/netdev ./internal/kernel/routetable ./internal/nftables/failstatic ./internal/nftables/guard ./internal/nftables/lasthop ./internal/flowcache/reconciler ./internal/telemetry/capture
-KERNEL_PACKAGES_2 := ./internal/director/evidence/hosts/probe ./internal/director/evidence/vipcheck ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/l2/vipprobe ./internal/l2/announce ./internal/realserver ./internal/agent/pods ./cmd/realserver ./test/rulesets ./test/modules
+KERNEL_PACKAGES_2 := ./internal/director/evidence/hosts/probe ./internal/director/evidence/vipcheck ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/l2/vipprobe ./internal/l2/announce ./internal/realserver ./internal/agent/pods ./cmd/realserver/app ./test/rulesets ./test/modules
 # test/modules needs a guest of its own.
 SHARED_GUEST_PACKAGES := $(filter-out ./test/modules,$(KERNEL_PACKAGES_1) $(KERNEL_PACKAGES_2))
 # WITHOUT_CLIENT lists the packages whose tests do not depend on a Kubernetes client.

@@ -92,7 +92,11 @@ func NewOf(ctx context.Context, product string, lab *cluster.Lab, progress io.Wr
 		return nil, fmt.Errorf("creating the output directory: %w", err)
 	}
 	d.realserver = filepath.Join(out, "bin", "realserver")
-	if err := replace(d.realserver, programs["/realserver"]); err != nil {
+	realserver, combined := programs[assemble.Program]
+	if !combined {
+		realserver = programs["/realserver"]
+	}
+	if err := replace(d.realserver, realserver); err != nil {
 		return nil, err
 	}
 	if programs, err = lab.Placeholders(ctx, programs); err != nil {
@@ -112,13 +116,17 @@ func NewOf(ctx context.Context, product string, lab *cluster.Lab, progress io.Wr
 	return d, lab.Load(ctx, archive)
 }
 
-// packagesIn returns the image's packages that exist in a source tree. An earlier version may lack
-// some.
+// packagesIn returns the image's packages in a source tree. Up to 0.8.0, each command was a program
+// of its own, and the earliest versions lack some.
 func packagesIn(root string) []string {
-	return slices.DeleteFunc(assemble.Packages(), func(of string) bool {
-		_, err := os.Stat(filepath.Join(root, of))
+	missing := func(pkg string) bool {
+		_, err := os.Stat(filepath.Join(root, pkg))
 		return err != nil
-	})
+	}
+	if !slices.ContainsFunc(assemble.Packages(), missing) {
+		return assemble.Packages()
+	}
+	return slices.DeleteFunc([]string{"./cmd/director", "./cmd/realserver", "./cmd/manager"}, missing)
 }
 
 // forEmulation disables Go's preemption signals and reduces garbage collection in an image. Both

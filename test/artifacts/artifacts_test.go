@@ -134,5 +134,5 @@ func TestHostPackages(t *testing.T) {
 }
 
 func TestSBOM(t *testing.T) {
-	wantAll(t, sh(t, `tar xf "$RELEASE"/*_sbom.tar.gz; cat director_linux_arm64.cdx.json`), "CycloneDX", "pkg:golang/github.com/moby/ipvs@", "lvs-operator@VERSION")
+	wantAll(t, sh(t, `tar xf "$RELEASE"/*_sbom.tar.gz; cat lvs-operator_linux_arm64.cdx.json`), "CycloneDX", "pkg:golang/github.com/moby/ipvs@", "lvs-operator@VERSION")
 }

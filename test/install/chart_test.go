@@ -389,7 +389,7 @@ func TestNamesIncludeTheRelease(t *testing.T) {
 func TestArgumentsAreFlags(t *testing.T) {
 	rendered := chart(t, "--set", "director.kubeProxyExcludesVIPs=true,realServer.criSocket=/run/a/b.sock,range=192.168.11.200",
 		"--set", "services.extraClasses={a}")
-	for name, dir := range map[string]string{"director": "cmd/director", "realserver": "cmd/realserver/agent", "manager": "cmd/manager"} {
+	for name, dir := range map[string]string{"director": "cmd/director/app", "realserver": "cmd/realserver/agent", "manager": "cmd/manager/app"} {
 		var source strings.Builder
 		for _, text := range contents(t, root+"/"+dir+"/*.go") {
 			source.WriteString(text)

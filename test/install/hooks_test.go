@@ -68,13 +68,13 @@ func TestUninstallJob(t *testing.T) {
 		t.Errorf("the Job has unnecessary privileges (-want +got):\n%s", diff)
 	}
 	var source strings.Builder
-	for _, text := range contents(t, root+"/cmd/director/*.go") {
+	for _, text := range contents(t, root+"/cmd/director/app/*.go") {
 		source.WriteString(text)
 	}
 	for _, argument := range job.Args[1:] {
 		flag, _, _ := strings.Cut(strings.TrimPrefix(argument, "--"), "=")
 		if !strings.Contains(source.String(), fmt.Sprintf(", %q, ", flag)) {
-			t.Errorf("cmd/director has no flag for %s", argument)
+			t.Errorf("cmd/director/app has no flag for %s", argument)
 		}
 	}
 }

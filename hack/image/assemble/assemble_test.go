@@ -51,7 +51,7 @@ func build(t *testing.T, source Source) v1.Image {
 	return image
 }
 
-// TestImageMatchesDockerfile compares the image's files, user and entrypoint with the Dockerfile's
+// TestImageMatchesDockerfile compares the image's files, links, user and entrypoint with the Dockerfile's
 // final stage.
 func TestImageMatchesDockerfile(t *testing.T) {
 	image := build(t, fakeSource(t))
@@ -59,8 +59,9 @@ func TestImageMatchesDockerfile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := final{Files: map[string]string{}, User: config.Config.User, Entrypoint: config.Config.Entrypoint}
-	for name := range unpack(t, image) {
+	files, links := unpack(t, image)
+	got := final{Files: map[string]string{}, Links: links, User: config.Config.User, Entrypoint: config.Config.Entrypoint}
+	for name := range files {
 		got.Files["/"+name] = "/out/" + name
 	}
 	if diff := cmp.Diff(finalStage(t), got); diff != "" {
@@ -102,7 +103,7 @@ func TestImageIsReproducible(t *testing.T) {
 // TestProgramsAreStatic checks that no program needs a dynamic loader, which the image lacks.
 func TestProgramsAreStatic(t *testing.T) {
 	image := build(t, fakeSource(t))
-	programs := unpack(t, image)
+	programs, _ := unpack(t, image)
 	if len(programs) != len(Packages()) {
 		t.Errorf("got the files %q", slices.Sorted(maps.Keys(programs)))
 	}
@@ -127,10 +128,10 @@ func TestBuildErrorIncludesCompilerOutput(t *testing.T) {
 	}
 }
 
-// unpack reads all files of an image and checks their metadata.
-func unpack(t *testing.T, image v1.Image) map[string]string {
+// unpack reads all files of an image and checks their metadata. It also returns the targets of the symbolic links.
+func unpack(t *testing.T, image v1.Image) (files, links map[string]string) {
 	t.Helper()
-	files := map[string]string{}
+	files, links = map[string]string{}, map[string]string{}
 	content := mutate.Extract(image)
 	t.Cleanup(func() {
 		if err := content.Close(); err != nil {
@@ -141,10 +142,14 @@ func unpack(t *testing.T, image v1.Image) map[string]string {
 	for {
 		header, err := reader.Next()
 		if errors.Is(err, io.EOF) {
-			return files
+			return files, links
 		}
 		if err != nil {
 			t.Fatal(err)
+		}
+		if header.Typeflag == tar.TypeSymlink {
+			links["/"+header.Name] = header.Linkname
+			continue
 		}
 		text, err := io.ReadAll(reader)
 		if err != nil {

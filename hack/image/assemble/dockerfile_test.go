@@ -3,6 +3,8 @@ package assemble
 import (
 	"encoding/json"
 	"os"
+	"path"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -61,8 +63,27 @@ func instructions(text string) []instruction {
 // final describes the image that the last stage produces.
 type final struct {
 	Files      map[string]string // source paths by path in the image
+	Links      map[string]string // targets of symbolic links by path in the image
 	User       string
 	Entrypoint []string
+}
+
+// addOutput adds the programs and links that the build stage writes to /out.
+func (f *final) addOutput(build stage) {
+	programs := regexp.MustCompile(`go build .* -o /out/ (.+)$`)
+	links := regexp.MustCompile(`^for name in (.+); do ln -s (\S+) /out/\$name; done$`)
+	for _, instruction := range build.instructions {
+		if match := programs.FindStringSubmatch(instruction.rest); match != nil {
+			for pkg := range strings.FieldsSeq(match[1]) {
+				f.Files["/"+path.Base(pkg)] = "/out/" + path.Base(pkg)
+			}
+		}
+		if match := links.FindStringSubmatch(instruction.rest); match != nil {
+			for name := range strings.FieldsSeq(match[1]) {
+				f.Links["/"+name] = match[2]
+			}
+		}
+	}
 }
 
 func finalStage(t *testing.T) final {
@@ -72,7 +93,7 @@ func finalStage(t *testing.T) final {
 	if last.from != "scratch" {
 		t.Errorf("the final stage is FROM %s, want scratch", last.from)
 	}
-	result := final{Files: map[string]string{}}
+	result := final{Files: map[string]string{}, Links: map[string]string{}}
 	for _, instruction := range last.instructions {
 		switch instruction.keyword {
 		case "COPY":
@@ -80,7 +101,11 @@ func finalStage(t *testing.T) final {
 			if len(words) != 3 || words[0] != "--from=build" {
 				t.Fatalf("COPY %s: want --from=build SOURCE TARGET", instruction.rest)
 			}
-			result.Files[words[2]] = words[1]
+			if words[1] == "/out/" && words[2] == "/" {
+				result.addOutput(all[0])
+			} else {
+				result.Files[words[2]] = words[1]
+			}
 		case "USER":
 			result.User = instruction.rest
 		case "ENTRYPOINT":

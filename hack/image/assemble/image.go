@@ -21,8 +21,8 @@ import (
 // epoch is the timestamp of the image and its files. A fixed time makes the digest reproducible.
 func epoch() time.Time { return time.Unix(0, 0).UTC() }
 
-// Image returns a single-layer image that contains only the programs, keyed by path. Its entrypoint
-// is /director, run as root.
+// Image returns a single-layer image that contains only the programs, keyed by path, and the links
+// to Program if that is among them. Its entrypoint is /director, run as root.
 func Image(programs map[string][]byte, architecture string) (v1.Image, error) {
 	// Emulated nodes take minutes to decompress a layer.
 	return pack(empty.Image, programs, architecture, nil, tarball.WithCompressionLevel(gzip.NoCompression))
@@ -93,8 +93,25 @@ func archive(programs map[string][]byte) ([]byte, error) {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
+	if _, found := programs[Program]; found {
+		if err := writeLinks(writer); err != nil {
+			return nil, err
+		}
+	}
 	if err := writer.Close(); err != nil {
 		return nil, err
 	}
 	return packed.Bytes(), nil
+}
+
+// writeLinks adds the links to Program. They are symbolic, because some image builders and storage
+// drivers turn hard links into copies. The kernel names a process after the link, not its target.
+func writeLinks(writer *tar.Writer) error {
+	for _, name := range Commands() {
+		header := &tar.Header{Typeflag: tar.TypeSymlink, Name: name, Linkname: strings.TrimPrefix(Program, "/"), Mode: 0o777, ModTime: epoch()}
+		if err := writer.WriteHeader(header); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return nil
 }

@@ -13,10 +13,14 @@ import (
 	"slices"
 )
 
+// Program is the path of the operator's program in the image.
+const Program = "/lvs-operator"
+
+// Commands returns the names under which Program runs. The image has a symbolic link for each.
+func Commands() []string { return []string{"director", "manager", "realserver"} }
+
 // Packages returns the main packages of the image, relative to the module root.
-func Packages() []string {
-	return []string{"./cmd/director", "./cmd/realserver", "./cmd/manager"}
-}
+func Packages() []string { return []string{"./cmd" + Program} }
 
 // Source describes the programs to build.
 type Source struct {

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// asProgram is the environment variable that makes the test binary run main.
+const asProgram = "LVS_TEST_AS_PROGRAM"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(asProgram) != "" {
+		main()
+	}
+	os.Exit(m.Run())
+}
+
+// link returns a command that starts the program through a symbolic link, as a container does.
+func link(t *testing.T, name string, args ...string) *exec.Cmd {
+	t.Helper()
+	program, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(t.TempDir(), name)
+	if err := os.Symlink(program, path); err != nil {
+		t.Fatal(err)
+	}
+	command := exec.CommandContext(t.Context(), path, args...)
+	command.Env = []string{asProgram + "=1"}
+	return command
+}
+
+func TestNameSelectsTheCommand(t *testing.T) {
+	for _, c := range []struct {
+		command, want string
+		status        int
+	}{
+		{"director --help", "director runs a Linux Virtual Server director", 0},
+		{"realserver --help", "realserver configures this host", 0},
+		{"realserver agent --help", "--cri-socket", 0},
+		{"manager --help", "manager allocates addresses", 0},
+		{"manager --unknown", "manager: unknown flag", 2},
+		{"lvs-operator --help", "through a link named director, realserver or manager", 2},
+	} {
+		words := strings.Fields(c.command)
+		command := link(t, words[0], words[1:]...)
+		out, err := command.CombinedOutput()
+		if command.ProcessState.ExitCode() != c.status || !strings.Contains(string(out), c.want) {
+			t.Errorf("%s: got %v and %q, want status %d and %q", c.command, err, out, c.status, c.want)
+		}
+	}
+}
