@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/x509"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -52,5 +53,14 @@ func TestNameSelectsTheCommand(t *testing.T) {
 		if command.ProcessState.ExitCode() != c.status || !strings.Contains(string(out), c.want) {
 			t.Errorf("%s: got %v and %q, want status %d and %q", c.command, err, out, c.status, c.want)
 		}
+	}
+}
+
+// Only the director embeds the public CAs. The agent and the manager trust only the cluster's.
+func TestNoPackageAddsCertificateAuthorities(t *testing.T) {
+	t.Setenv("SSL_CERT_FILE", os.DevNull)
+	t.Setenv("SSL_CERT_DIR", t.TempDir())
+	if roots, err := x509.SystemCertPool(); err != nil || !roots.Equal(x509.NewCertPool()) {
+		t.Errorf("CAs are trusted before a command has started (error: %v)", err)
 	}
 }

@@ -34,6 +34,7 @@ Flags:
 func Main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	usePublicRoots()
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 

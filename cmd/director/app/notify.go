@@ -2,12 +2,12 @@ package app
 
 import (
 	"cmp"
+	"crypto/x509"
 	"fmt"
 	"net/netip"
 	"slices"
 	"time"
 
-	_ "golang.org/x/crypto/x509roots/fallback" // The image has no certificate files for an https URL.
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
@@ -22,6 +22,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/notify"
 )
+
+// usePublicRoots trusts the public CAs where there are no certificate files, as in the image. The package
+// x509roots/fallback would do that in an init function, and so also for the agent and the manager.
+func usePublicRoots() { x509.SetFallbackRoots(notify.WithPublicRoots(x509.NewCertPool())) }
 
 // notifyingRecorder records events and also posts them to the pool's notification URL.
 type notifyingRecorder struct {

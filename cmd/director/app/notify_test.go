@@ -12,9 +12,10 @@ import (
 func TestCertificateAuthoritiesWithoutFiles(t *testing.T) {
 	const child = "LVS_TEST_WITHOUT_CERTIFICATE_FILES"
 	if os.Getenv(child) != "" {
+		usePublicRoots()
 		roots, err := x509.SystemCertPool()
 		if err != nil || roots.Equal(x509.NewCertPool()) {
-			t.Fatalf("no certificate authority is trusted, so an https notify.url cannot work (error: %v)", err)
+			t.Fatalf("no certificate authority is trusted, so a kubeconfig without a CA cannot work (error: %v)", err)
 		}
 		return
 	}

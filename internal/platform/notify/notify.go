@@ -91,7 +91,8 @@ func New(log *slog.Logger) *Sender {
 		moves:  queue{messages: make(chan Message, maxQueued)},
 		events: queue{messages: make(chan Message, maxQueued)},
 		client: &http.Client{
-			Timeout: requestTimeout,
+			Transport: lazyTransport{},
+			Timeout:   requestTimeout,
 			// Messages go only to the configured URL.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
