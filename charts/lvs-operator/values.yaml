@@ -104,6 +104,10 @@ manager:
   logLevel: ""
   # Additional command-line arguments.
   extraArgs: []
+  # Additional environment variables, volumes and mounts, as in a pod.
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
   # Additional pod annotations and labels.
   podAnnotations: {}
   podLabels: {}
@@ -124,6 +128,10 @@ director:
   updateStrategy: {}
   # Additional command-line arguments.
   extraArgs: []
+  # Additional environment variables, volumes and mounts, as in a pod.
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
   # Metrics port on the node's address.
   metricsPort: 7957
   # Liveness and readiness port on 127.0.0.1.
@@ -164,6 +172,10 @@ realServer:
   updateStrategy: {}
   # Additional command-line arguments.
   extraArgs: []
+  # Additional environment variables, volumes and mounts, as in a pod.
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
   # Path of the container runtime's socket; its directory is mounted. If empty, the agent detects
   # the socket of K3s, RKE2, containerd or CRI-O. Without a socket, the agent still becomes Ready
   # but cannot prepare pods for direct routing.

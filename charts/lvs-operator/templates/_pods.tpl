@@ -16,6 +16,27 @@
 {{- end }}
 {{- end }}
 
+{{/*
+The end of a container's list env, for (list COMPONENT_NAME EXTRA_ENV). A name must not occur twice: server-side apply
+rejects that, and a later patch that removes one entry removes both.
+*/}}
+{{- define "lvs-operator.extraEnv" -}}
+{{- $own := dict
+  "director" "NODE_NAME NAMESPACE POD_UID HTTP2_READ_IDLE_TIMEOUT_SECONDS HTTP2_PING_TIMEOUT_SECONDS"
+  "realServer" "NODE_NAME POD_NAMESPACE POD_NAME HTTP2_READ_IDLE_TIMEOUT_SECONDS HTTP2_PING_TIMEOUT_SECONDS"
+  "manager" "NAMESPACE" -}}
+{{- $taken := get $own (first .) | printf "HOST_IP GOMEMLIMIT KUBERNETES_SERVICE_HOST KUBERNETES_SERVICE_PORT %s" | splitList " " -}}
+{{- $repeated := list -}}
+{{- range last . -}}
+{{- if has .name $taken }}{{ $repeated = append $repeated .name }}{{ end -}}
+{{- $taken = append $taken .name -}}
+{{- end -}}
+{{- if $repeated -}}
+{{- fail (printf "%s.extraEnv cannot set %s: the chart or an earlier entry already does. GOMEMLIMIT follows resources.limits.memory, and the API server's address follows apiServer" (first .) (join ", " $repeated)) -}}
+{{- end -}}
+{{- with last . }}{{ toYaml . | nindent 8 }}{{ end -}}
+{{- end }}
+
 {{/* The updateStrategy of a DaemonSet, for (list VALUE DEFAULT_MAX_UNAVAILABLE). */}}
 {{- define "lvs-operator.updateStrategy" -}}
 {{- $strategy := first . | default dict -}}

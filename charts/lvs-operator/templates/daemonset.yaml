@@ -146,6 +146,7 @@ spec:
           value: {{ .port | quote }}
         {{- end }}
         {{- end }}
+        {{- include "lvs-operator.extraEnv" (list "director" .Values.director.extraEnv) }}
         ports:
         - name: metrics
           containerPort: {{ .Values.director.metricsPort }}
@@ -188,6 +189,9 @@ spec:
           mountPath: /host/proc/sys/net
         - name: state
           mountPath: /run/lvs-operator
+        {{- with .Values.director.extraVolumeMounts }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       volumes:
       # /proc/sys is read-only in an unprivileged container.
       - name: proc-sys-net
@@ -206,4 +210,7 @@ spec:
         hostPath:
           path: /run/modprobe.d
           type: DirectoryOrCreate
+      {{- end }}
+      {{- with .Values.director.extraVolumes }}
+      {{- toYaml . | nindent 6 }}
       {{- end }}

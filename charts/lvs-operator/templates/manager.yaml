@@ -158,6 +158,7 @@ spec:
           value: {{ .port | quote }}
         {{- end }}
         {{- end }}
+        {{- include "lvs-operator.extraEnv" (list "manager" $manager.extraEnv) }}
         ports:
         - name: metrics
           containerPort: {{ $manager.metricsPort }}
@@ -187,4 +188,12 @@ spec:
           readOnlyRootFilesystem: true
           capabilities:
             drop: [ALL]
+        {{- with $manager.extraVolumeMounts }}
+        volumeMounts:
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      {{- with $manager.extraVolumes }}
+      volumes:
+      {{- toYaml . | nindent 6 }}
+      {{- end }}
 {{- end }}

@@ -131,6 +131,7 @@ spec:
           value: {{ .port | quote }}
         {{- end }}
         {{- end }}
+        {{- include "lvs-operator.extraEnv" (list "realServer" .extraEnv) }}
         ports:
         - name: metrics
           containerPort: {{ .metricsPort }}
@@ -194,6 +195,9 @@ spec:
           mountPath: /run/k3s/containerd
           readOnly: true
         {{- end }}
+        {{- with .extraVolumeMounts }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       volumes:
       # Pod network namespaces, including those created after the agent starts.
       - name: netns
@@ -238,6 +242,9 @@ spec:
         hostPath:
           path: /run/k3s/containerd
           type: DirectoryOrCreate
+      {{- end }}
+      {{- with .extraVolumes }}
+      {{- toYaml . | nindent 6 }}
       {{- end }}
 {{- end }}
 {{- end }}
