@@ -28,6 +28,9 @@ image:
 # Image pull Secrets, as [{name: NAME}].
 imagePullSecrets: []
 
+# The format of the logs of directors, agents and the manager: text or json.
+logFormat: text
+
 # Addresses for Services of type LoadBalancer, such as 192.168.11.200-192.168.11.220 or
 # 192.168.11.192/27. For several ranges, use a list: --set 'range={FIRST,SECOND}'.
 # Setting it installs the manager and adds the addresses to the DirectorPool.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"crypto/x509"
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -45,6 +46,7 @@ func TestNameSelectsTheCommand(t *testing.T) {
 		{"realserver agent --help", "--cri-socket", 0},
 		{"manager --help", "manager allocates addresses", 0},
 		{"manager --unknown", "manager: unknown flag", 2},
+		{"manager --log-format=xml", "must be text or json", 2},
 		{"lvs-operator --help", "through a link named director, realserver or manager", 2},
 	} {
 		words := strings.Fields(c.command)
@@ -62,5 +64,31 @@ func TestNoPackageAddsCertificateAuthorities(t *testing.T) {
 	t.Setenv("SSL_CERT_DIR", t.TempDir())
 	if roots, err := x509.SystemCertPool(); err != nil || !roots.Equal(x509.NewCertPool()) {
 		t.Errorf("CAs are trusted before a command has started (error: %v)", err)
+	}
+}
+
+// Each command fails on a file before it touches the host or the network.
+func TestFailuresAreLoggedAsJSON(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range []string{
+		"director --node-name=a --state-dir=FILE", "director --unknown",
+		"realserver agent --node-name=a --state-dir=FILE", "realserver agent --unknown",
+		"manager --kubeconfig=FILE/none", "manager --unknown",
+	} {
+		line = strings.Replace(line, "FILE", file, 1)
+		words := strings.Fields(strings.Replace(line, " --", " --log-format=json --", 1))
+		out, err := link(t, words[0], words[1:]...).CombinedOutput()
+		var record struct{ Level, Error string }
+		for text := range strings.Lines(string(out)) {
+			if err := json.Unmarshal([]byte(text), &record); err != nil {
+				t.Errorf("%s printed %q: %v", line, text, err)
+			}
+		}
+		if err == nil || record.Level != "ERROR" || record.Error == "" || strings.Contains(record.Error, "log-format") {
+			t.Errorf("%s: got %v and %q, want a failure whose last line has the cause", line, err, out)
+		}
 	}
 }

@@ -216,7 +216,7 @@ func (g *Gossip) memberlistLog() io.Writer {
 	return lineWriter(func(line string) {
 		level, text, _ := strings.Cut(line, " ")
 		text = strings.TrimPrefix(text, "memberlist: ")
-		g.cfg.Log.Debug("Message from memberlist", "level", level, "text", text)
+		g.cfg.Log.Debug("Message from memberlist", "severity", level, "text", text)
 		// A connection without a label has sent nothing, like an abandoned probe.
 		if level == "[ERR]" && !strings.HasPrefix(text, `discarding stream with unacceptable label ""`) {
 			g.cfg.Count(Fault)

@@ -168,6 +168,7 @@ func TestSchemaRejectsInvalidValues(t *testing.T) {
 		"empty repository":          {`image.repository=""`, "repository"},
 		"no memory limit":           {`director.resources.limits={"memory":null}`, "memory"},
 		"invalid log level":         {`director.logLevel="loud"`, "logLevel"},
+		"invalid log format":        {`logFormat="xml"`, "logFormat"},
 		"number as a variable":      {`director.extraEnv=[{"name":"A","value":1}]`, "extraEnv"},
 		"volume without a name":     {`realServer.extraVolumes=[{"emptyDir":{}}]`, "extraVolumes"},
 		"relative mount path":       {`manager.extraVolumeMounts=[{"name":"a","mountPath":"a"}]`, "extraVolumeMounts"},

@@ -54,6 +54,14 @@ func TestExtrasFollowTheChartsOwnEntries(t *testing.T) {
 	}
 }
 
+func TestLogFormatReachesEveryComponent(t *testing.T) {
+	for name, pod := range componentPods(t, "--set=logFormat=json") {
+		if args := pod.Containers[0].Args; !slices.Contains(args, "--log-format=json") {
+			t.Errorf("%s has the arguments %q", name, args)
+		}
+	}
+}
+
 func TestExtraEnvCannotRepeatAVariable(t *testing.T) {
 	for name, pod := range componentPods(t) {
 		names := []string{"A"}

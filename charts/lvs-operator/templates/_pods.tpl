@@ -37,6 +37,13 @@ rejects that, and a later patch that removes one entry removes both.
 {{- with last . }}{{ toYaml . | nindent 8 }}{{ end -}}
 {{- end }}
 
+{{/* The flag for logFormat, on a line of its own in a container's args. The default has none, because earlier images reject it. */}}
+{{- define "lvs-operator.logFormatFlag" -}}
+{{- if eq (toString .Values.logFormat) "json" }}
+        - --log-format=json
+{{- end }}
+{{- end }}
+
 {{/* The updateStrategy of a DaemonSet, for (list VALUE DEFAULT_MAX_UNAVAILABLE). */}}
 {{- define "lvs-operator.updateStrategy" -}}
 {{- $strategy := first . | default dict -}}

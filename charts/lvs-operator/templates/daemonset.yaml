@@ -103,6 +103,7 @@ spec:
         - --proc-sys-net=/host/proc/sys/net
         - --state-dir=/run/lvs-operator
         - --log-level={{ .Values.director.logLevel }}
+        {{- include "lvs-operator.logFormatFlag" $ }}
         {{- if .Values.director.kubeProxyExcludesVIPs }}
         - --kube-proxy-excludes-vips
         {{- end }}

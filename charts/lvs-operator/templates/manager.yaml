@@ -128,6 +128,7 @@ spec:
         - --extra-classes={{ join "," . }}
         {{- end }}
         - --log-level={{ $manager.logLevel | default .Values.services.logLevel }}
+        {{- include "lvs-operator.logFormatFlag" $ }}
         {{- if ternary (not (empty .Values.range)) .Values.services.withoutClass (kindIs "invalid" .Values.services.withoutClass) }}
         - --services-without-class
         {{- end }}

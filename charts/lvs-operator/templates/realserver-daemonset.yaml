@@ -79,6 +79,7 @@ spec:
         - --proc-sys-net=/host/proc/sys/net
         - --state-dir=/run/lvs-operator/agent
         - --log-level={{ .logLevel }}
+        {{- include "lvs-operator.logFormatFlag" $ }}
         {{- if ($.Values.flowCache).enabled }}
         - --flow-cache
         {{- with $.Values.flowCache.maxFlows }}

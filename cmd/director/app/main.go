@@ -52,7 +52,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stdout, version.Line("director"))
 		return 0
 	case err != nil:
-		fmt.Fprintf(stderr, "director: %v\n", err)
+		options.logFormat.PrintError(stderr, "director", err)
 		return 2
 	case options.command == "cleanup":
 		err = cleanup(ctx, options, stdout)
@@ -64,7 +64,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		err = serve(ctx, options, stderr)
 	}
 	if err != nil {
-		fmt.Fprintf(stderr, "director: %v\n", err)
+		options.logFormat.PrintError(stderr, "director", err)
 		return 1
 	}
 	return 0

@@ -15,6 +15,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
+	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry/export"
 )
 
@@ -32,6 +33,7 @@ type options struct {
 	maxSeries               uint32
 	version                 bool
 	logLevel                slog.Level
+	logFormat               logging.Format
 	kubeProxyExcludesVIPs   bool
 	uninstall               uninstallOptions
 }
@@ -67,6 +69,7 @@ func parse(args []string, getenv func(string) string) (options, error) {
 	f.StringVar(&o.uninstall.agents, "realserver-daemonset", "lvs-operator-realserver", "uninstall: name of the real-server agents' DaemonSet")
 	f.DurationVar(&o.uninstall.timeout, "timeout", 270*time.Second, "uninstall: how long to wait for directors and agents to clean up")
 	f.StringVar(&level, "log-level", level, "debug, info, warn or error")
+	f.Var(&o.logFormat, "log-format", "text or json")
 	f.BoolVar(&o.version, "version", false, "print the version and exit")
 	o.flags = f
 	if err := f.Parse(args); err != nil || o.version {

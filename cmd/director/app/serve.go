@@ -39,7 +39,8 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	}
 	reserveThreads()
 	go tuneGC(ctx)
-	log := logging.Start(stderr, o.logLevel)
+	log := logging.Start(stderr, o.logLevel, o.logFormat)
+	redirectLogrus(log)
 
 	lock, err := checkpoint.Acquire(o.stateDir, o.podUID)
 	if err != nil {

@@ -66,7 +66,7 @@ func applyCRDs(ctx context.Context, o crdsOptions, stdout, stderr io.Writer) err
 	if err := apiextensionsv1.AddToScheme(api.Scheme); err != nil {
 		return fmt.Errorf("registering API types: %w", err)
 	}
-	route := controlplane.Options{VIP: o.controlPlane, HostIP: os.Getenv("HOST_IP"), Log: logging.Start(stderr, slog.LevelInfo)}
+	route := controlplane.Options{VIP: o.controlPlane, HostIP: os.Getenv("HOST_IP"), Log: logging.Start(stderr, slog.LevelInfo, logging.Text)}
 	if err := api.UseControlPlane(ctx, route); err != nil {
 		return err
 	}

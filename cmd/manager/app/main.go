@@ -66,11 +66,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stdout, version.Line("manager"))
 		return 0
 	case err != nil:
-		fmt.Fprintf(stderr, "manager: %v\n", err)
+		o.logFormat.PrintError(stderr, "manager", err)
 		return 2
 	}
 	if err := runManager(ctx, o, stderr); err != nil {
-		fmt.Fprintf(stderr, "manager: %v\n", err)
+		o.logFormat.PrintError(stderr, "manager", err)
 		return 1
 	}
 	return 0
@@ -78,7 +78,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 
 // runManager runs the controllers until ctx is canceled or the Lease is lost.
 func runManager(ctx context.Context, o options, stderr io.Writer) error {
-	log := logging.Start(stderr, o.logLevel)
+	log := logging.Start(stderr, o.logLevel, o.logFormat)
 	api, err := ctrlmanager.Load(o.kubeconfig)
 	if err == nil {
 		err = api.UseControlPlane(ctx, controlplane.Options{

@@ -21,6 +21,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
 	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
+	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
 )
 
 // options are the flags of the program.
@@ -40,6 +41,7 @@ type options struct {
 	metrics, health        string
 	version                bool
 	logLevel               slog.Level
+	logFormat              logging.Format
 }
 
 func parse(args []string) (options, error) {
@@ -72,6 +74,7 @@ func parse(args []string) (options, error) {
 	f.StringVar(&o.metrics, "metrics-bind-address", ":7962", "address and port for /metrics; 0 disables it")
 	f.StringVar(&o.health, "health-bind-address", ":7963", "address and port for /healthz and /readyz; 0 disables them")
 	f.StringVar(&level, "log-level", level, "debug, info, warn or error")
+	f.Var(&o.logFormat, "log-format", "text or json")
 	f.BoolVar(&o.version, "version", false, "print the version and exit")
 	o.flags = f
 	if err := f.Parse(args); err != nil || o.version {

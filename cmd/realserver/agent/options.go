@@ -17,6 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
+	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry/export"
 )
 
@@ -37,6 +38,7 @@ type options struct {
 	maxFlows          uint32
 	maxSeries         uint32
 	logLevel          slog.Level
+	logFormat         logging.Format
 	// apiServer is the value of KUBERNETES_SERVICE_HOST.
 	apiServer string
 }
@@ -66,6 +68,7 @@ func parse(args []string, getenv func(string) string) (options, error) {
 	f.BoolVar(&o.flowCache, "flow-cache", false, "forward the packets of open flows with eBPF, also for this node's director; needs Linux 5.11")
 	f.Uint32Var(&o.maxFlows, "flow-cache-max-flows", flowcache.DefaultFlows, "number of flows that the cache holds; each takes 232 bytes")
 	f.StringVar(&level, "log-level", level, "debug, info, warn or error")
+	f.Var(&o.logFormat, "log-format", "text or json")
 	o.flags = f
 	if err := f.Parse(args); err != nil {
 		return o, err

@@ -13,8 +13,8 @@ import (
 
 // Start returns the program's logger, and redirects slog, controller-runtime and klog to it. It
 // logs the version. Call it once.
-func Start(out io.Writer, level slog.Level) *slog.Logger {
-	log := slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: level}))
+func Start(out io.Writer, level slog.Level, format Format) *slog.Logger {
+	log := format.Logger(out, level)
 	slog.SetDefault(log)
 	libraries := logr.FromSlogHandler(WithoutRepeats(log.Handler()))
 	ctrllog.SetLogger(libraries)
