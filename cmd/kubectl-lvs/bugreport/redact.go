@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
+	"strconv"
 	"strings"
 
 	"sigs.k8s.io/yaml"
@@ -64,13 +65,27 @@ func (r *redactor) walk(parent string, node any) {
 	}
 }
 
-// replacer removes the remembered credentials from any text.
+// replacer removes the remembered credentials from any text, also where a log in either format has escaped them.
 func (r *redactor) replacer() *strings.Replacer {
-	var pairs []string
-	// The first match wins, and one value can be the beginning of another.
-	slices.SortFunc(r.secrets, func(a, b string) int { return cmp.Compare(len(b), len(a)) })
+	var pairs, forms []string
 	for _, secret := range r.secrets {
+		forms = append(forms, secret, unquoted(strconv.Quote(secret)), unquoted(quoteJSON(secret)))
+	}
+	// The first match wins, and one value can be the beginning of another.
+	slices.SortFunc(forms, func(a, b string) int { return cmp.Compare(len(b), len(a)) })
+	for _, secret := range forms {
 		pairs = append(pairs, secret, redacted)
 	}
 	return strings.NewReplacer(pairs...)
 }
+
+// quoteJSON quotes a text as log/slog does, which leaves the characters of HTML as they are.
+func quoteJSON(text string) string {
+	var quoted strings.Builder
+	encoder := json.NewEncoder(&quoted)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(text) // Every string can be encoded.
+	return strings.TrimSpace(quoted.String())
+}
+
+func unquoted(quoted string) string { return quoted[1 : len(quoted)-1] }

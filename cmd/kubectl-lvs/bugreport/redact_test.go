@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"compress/gzip"
 	"io"
+	"log/slog"
 	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
 )
 
 func TestArchiveHasNoCredentials(t *testing.T) {
@@ -40,5 +42,17 @@ func TestArchiveHasNoCredentials(t *testing.T) {
 	content, err := io.ReadAll(plain)
 	if text := string(content); err != nil || strings.Contains(text, "SECRET") || strings.Count(text, "KEPT") != 4 {
 		t.Errorf("want KEPT four times and no SECRET, got %v:\n%s", err, text)
+	}
+}
+
+func TestEscapedCredentialsAreRemovedFromLogs(t *testing.T) {
+	const secret = "<auth key=\"SECRET\"/>\x00\n"
+	r := redactor{secrets: []string{secret}}
+	for _, format := range []logging.Format{logging.Text, logging.JSON} {
+		var log strings.Builder
+		format.Logger(&log, slog.LevelInfo).Info("KEPT", "error", "the server replied "+secret)
+		if got := r.replacer().Replace(log.String()); strings.Contains(got, "SECRET") || !strings.Contains(got, "replied "+redacted) {
+			t.Errorf("got %s", got)
+		}
 	}
 }
