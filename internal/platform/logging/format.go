@@ -1,11 +1,11 @@
 package logging
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"time"
 )
 
 // Format is the format of a program's log. It implements pflag.Value.
@@ -53,7 +53,7 @@ func (f *Format) Logger(out io.Writer, level slog.Level) *slog.Logger {
 // nanoseconds, a MAC address in base64, and the key of a VIP as an object.
 func readable(_ []string, attr slog.Attr) slog.Attr {
 	switch value := attr.Value.Any().(type) {
-	case json.Marshaler, error:
+	case time.Time, error:
 	case fmt.Stringer:
 		// Unlike the method, Sprint survives a nil pointer.
 		attr.Value = slog.StringValue(fmt.Sprint(value))
