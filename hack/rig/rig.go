@@ -52,7 +52,7 @@ type Config struct {
 	// CountInstructions gives the guest one emulated CPU, on which an instruction takes a nanosecond.
 	CountInstructions bool
 	// VirtualTime is CountInstructions without waiting while the guest is idle. A slow or busy machine
-	// then slows the guest's clock instead of starving its programs. It has no effect with KVM.
+	// then slows the guest's clock instead of starving its programs. It emulates even where KVM works.
 	VirtualTime bool
 	// Env is added to the environment of every program in the guest.
 	Env map[string]string

@@ -152,7 +152,7 @@ func prepare(ctx context.Context, tools *toolchain.Toolchain, config Config, dir
 	if err := group.Wait(); err != nil {
 		return c, err
 	}
-	c.SkipIdleTime = config.VirtualTime && c.Accelerator != guest.KVM
+	c.SkipIdleTime = config.VirtualTime
 	if config.CountInstructions || c.SkipIdleTime {
 		c.CountInstructions, c.Accelerator, c.CPUs = true, guest.Emulation, 1
 	}

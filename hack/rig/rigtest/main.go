@@ -33,7 +33,7 @@ var (
 	product   = flag.String("product", "", "test the programs of another `checkout`, given as an absolute path")
 	flowCache = flag.Bool("flow-cache", false, "enable the flow cache, and run an agent beside each director")
 	previous  = flag.String("previous", "", "`directory` with the director and realserver of the last release, and of older releases in subdirectories")
-	virtual   = flag.Bool("virtual-time", false, "without KVM, let the guest's clock count instructions, so that a slow machine cannot starve it")
+	virtual   = flag.Bool("virtual-time", false, "emulate the guest, and let its clock count instructions, so that a slow machine cannot starve it")
 	inGuest   = flag.Bool("in-guest", false, "set by the rig when it runs the test binary in the guest")
 	kernel    = flag.String("kernel", string(machine.DefaultChoice()), "guest kernel: "+machine.Choices)
 )
