@@ -10,6 +10,7 @@ ARG TARGETARCH
 RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
     go build -trimpath -ldflags "-s -w" -o /out/ ./cmd/lvs-operator
 RUN for name in director manager realserver; do ln -s lvs-operator /out/$name; done
+RUN cp LICENSE THIRD_PARTY_NOTICES /out/
 
 # The program is static and executes no other programs. It embeds the public CA certificates.
 FROM scratch

@@ -437,6 +437,14 @@ generate: ## Generate deep copies, CRDs, config/ from the chart, the API referen
 	$(GO) run ./hack/apidocs
 	$(GO) run ./hack/bench/chart
 
+.PHONY: notices
+notices: ## Rewrite THIRD_PARTY_NOTICES with the licenses of the modules that the programs link.
+	$(GO) run ./hack/notices
+
+.PHONY: vulnerabilities
+vulnerabilities: ## Look for known vulnerabilities in the code that the programs call. Needs access to vuln.go.dev.
+	hack/vulnerabilities.sh "$(call tool,govulncheck)" ./cmd/...
+
 .PHONY: rulesets
 rulesets: ## Rewrite the listings in test/rulesets/testdata. Needs root and the nft of Debian 12.
 	$(GO) test -tags kernel -count=1 ./test/rulesets -run TestListings -update

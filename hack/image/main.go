@@ -72,11 +72,11 @@ func run(ctx context.Context, arguments []string, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("parsing the tag: %w", err)
 	}
-	programs, err := assemble.Programs(ctx, options.source)
+	files, err := assemble.Files(ctx, options.source)
 	if err != nil {
 		return err
 	}
-	image, err := assemble.Image(programs, options.source.Architecture)
+	image, err := assemble.Image(files, options.source.Architecture)
 	if err != nil {
 		return err
 	}
@@ -101,11 +101,11 @@ func writeLayout(ctx context.Context, o options, tag name.Tag, out io.Writer) er
 	var index v1.ImageIndex = empty.Index
 	for architecture := range strings.SplitSeq(o.layoutArchitectures, ",") {
 		o.source.Architecture = architecture
-		programs, err := assemble.Programs(ctx, o.source)
+		files, err := assemble.Files(ctx, o.source)
 		if err != nil {
 			return err
 		}
-		image, err := assemble.OCIImage(programs, architecture, nil)
+		image, err := assemble.OCIImage(files, architecture, nil)
 		if err != nil {
 			return err
 		}

@@ -22,8 +22,10 @@ import (
 func TestFileCanBeLoaded(t *testing.T) {
 	module, out := t.TempDir(), filepath.Join(t.TempDir(), "new", "image.tar")
 	for file, text := range map[string]string{
-		"go.mod":          "module example.com/standin\n\ngo 1.26\n",
-		"standin/main.go": "package main\n\nfunc main() {}\n",
+		"go.mod":              "module example.com/standin\n\ngo 1.26\n",
+		"LICENSE":             "ours",
+		"THIRD_PARTY_NOTICES": "theirs",
+		"standin/main.go":     "package main\n\nfunc main() {}\n",
 	} {
 		if err := os.MkdirAll(filepath.Dir(filepath.Join(module, file)), 0o755); err != nil {
 			t.Fatal(err)

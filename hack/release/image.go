@@ -20,6 +20,9 @@ func (r *release) buildImage(ctx context.Context) (err error) {
 				return err
 			}
 		}
+		if err := assemble.AddLicenses(programs, r.tools.Root); err != nil {
+			return err
+		}
 		image, err := assemble.OCIImage(programs, arch, map[string]string{
 			"org.opencontainers.image.version": r.version, "org.opencontainers.image.licenses": "Apache-2.0",
 			"org.opencontainers.image.source": r.sourceURL,

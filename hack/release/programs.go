@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/lvs-operator/lvs-operator/hack/image/assemble"
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 )
 
@@ -54,14 +55,16 @@ func (r *release) sbomOf(ctx context.Context, p program) ([]byte, error) {
 	return json.MarshalIndent(sbom, "", "  ")
 }
 
-// buildArchive adds an archive with a program and the license, and returns its name.
+// buildArchive adds an archive with a program and the licenses, and returns its name.
 func (r *release) buildArchive(ctx context.Context, p program, executable string) (archive string, err error) {
 	content := files{}
 	if content[executable], err = r.compile(ctx, p); err != nil {
 		return "", err
 	}
-	if content["LICENSE"], err = r.read("LICENSE"); err != nil {
-		return "", err
+	for _, file := range assemble.Licenses() {
+		if content[file], err = r.read(file); err != nil {
+			return "", err
+		}
 	}
 	archive = fmt.Sprintf("%s_%s_%s_%s.tar.gz", p.command, r.version, p.os, p.arch)
 	r.artifacts[archive], err = content.tarGzip(executable)

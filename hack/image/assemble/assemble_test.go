@@ -32,6 +32,9 @@ func fakeSource(t *testing.T) Source {
 		}
 	}
 	write("go.mod", "module example.com/standin\n\ngo 1.26\n")
+	for _, name := range Licenses() {
+		write(name, "the text of "+name)
+	}
 	for _, pkg := range Packages() {
 		write(filepath.Join(pkg, "main.go"), "package main\n\nfunc main() { println(\""+pkg+"\") }\n")
 	}
@@ -40,11 +43,11 @@ func fakeSource(t *testing.T) Source {
 
 func build(t *testing.T, source Source) v1.Image {
 	t.Helper()
-	programs, err := Programs(t.Context(), source)
+	files, err := Files(t.Context(), source)
 	if err != nil {
 		t.Fatal(err)
 	}
-	image, err := Image(programs, source.Architecture)
+	image, err := Image(files, source.Architecture)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,6 +107,7 @@ func TestImageIsReproducible(t *testing.T) {
 func TestProgramsAreStatic(t *testing.T) {
 	image := build(t, fakeSource(t))
 	programs, _ := unpack(t, image)
+	maps.DeleteFunc(programs, func(name, _ string) bool { return slices.Contains(Licenses(), name) })
 	if len(programs) != len(Packages()) {
 		t.Errorf("got the files %q", slices.Sorted(maps.Keys(programs)))
 	}
@@ -155,7 +159,11 @@ func unpack(t *testing.T, image v1.Image) (files, links map[string]string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if header.Mode != 0o755 || header.Uid != 0 || header.ModTime.Unix() != 0 {
+		mode := int64(0o755)
+		if slices.Contains(Licenses(), header.Name) {
+			mode = 0o644
+		}
+		if header.Mode != mode || header.Uid != 0 || header.ModTime.Unix() != 0 {
 			t.Errorf("%s: mode %o, owner %d, time %s", header.Name, header.Mode, header.Uid, header.ModTime)
 		}
 		files[header.Name] = string(text)

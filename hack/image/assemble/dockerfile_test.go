@@ -68,14 +68,14 @@ type final struct {
 	Entrypoint []string
 }
 
-// addOutput adds the programs and links that the build stage writes to /out.
+// addOutput adds the files and links that the build stage writes to /out.
 func (f *final) addOutput(build stage) {
-	programs := regexp.MustCompile(`go build .* -o /out/ (.+)$`)
+	files := regexp.MustCompile(`go build .* -o /out/ (.+)$|^cp (.+) /out/$`)
 	links := regexp.MustCompile(`^for name in (.+); do ln -s (\S+) /out/\$name; done$`)
 	for _, instruction := range build.instructions {
-		if match := programs.FindStringSubmatch(instruction.rest); match != nil {
-			for pkg := range strings.FieldsSeq(match[1]) {
-				f.Files["/"+path.Base(pkg)] = "/out/" + path.Base(pkg)
+		if match := files.FindStringSubmatch(instruction.rest); match != nil {
+			for source := range strings.FieldsSeq(match[1] + match[2]) {
+				f.Files["/"+path.Base(source)] = "/out/" + path.Base(source)
 			}
 		}
 		if match := links.FindStringSubmatch(instruction.rest); match != nil {

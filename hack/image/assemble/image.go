@@ -21,7 +21,7 @@ import (
 // epoch is the timestamp of the image and its files. A fixed time makes the digest reproducible.
 func epoch() time.Time { return time.Unix(0, 0).UTC() }
 
-// Image returns a single-layer image that contains only the programs, keyed by path, and the links
+// Image returns a single-layer image that contains only the given files, keyed by path, and the links
 // to Program if that is among them. Its entrypoint is /director, run as root.
 func Image(programs map[string][]byte, architecture string) (v1.Image, error) {
 	// Emulated nodes take minutes to decompress a layer.
@@ -85,6 +85,9 @@ func archive(programs map[string][]byte) ([]byte, error) {
 			Size:     int64(len(programs[name])),
 			Mode:     0o755,
 			ModTime:  epoch(),
+		}
+		if slices.Contains(Licenses(), header.Name) {
+			header.Mode = 0o644
 		}
 		if err := writer.WriteHeader(header); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)

@@ -57,6 +57,8 @@ func tools() []tool {
 	list := []tool{
 		{name: "cilium-agent", module: "cilium", pkg: "github.com/cilium/cilium/daemon", flags: ciliumFlags, diskMiB: 4000},
 		{name: "cilium-cni", module: "cilium", pkg: "github.com/cilium/cilium/plugins/cilium-cni", flags: ciliumFlags},
+		{name: "go-licenses", module: "audit", pkg: "github.com/google/go-licenses/v2"},
+		{name: "govulncheck", module: "audit", pkg: "golang.org/x/vuln/cmd/govulncheck"},
 		// For the migration test and the benchmarks.
 		{name: "metallb-controller", module: "metallb", pkg: "go.universe.tf/metallb/controller"},
 		{name: "metallb-speaker", module: "metallb", pkg: "go.universe.tf/metallb/speaker"},

@@ -13,6 +13,7 @@ contents:
 - {src: hack/release/packaging/realserver.service, dst: /usr/lib/systemd/system/realserver.service, file_info: {mode: 0644}}
 - {src: hack/release/packaging/realserver.env, dst: /etc/default/realserver, type: config|noreplace, file_info: {mode: 0644}}
 - {src: LICENSE, dst: /usr/share/doc/lvs-realserver/copyright, file_info: {mode: 0644}}
+- {src: THIRD_PARTY_NOTICES, dst: /usr/share/doc/lvs-realserver/THIRD_PARTY_NOTICES, file_info: {mode: 0644}}
 scripts:
   postinstall: hack/release/packaging/postinstall.sh
   preremove: hack/release/packaging/preremove.sh
