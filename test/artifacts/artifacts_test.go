@@ -64,22 +64,20 @@ func TestSecondBuildIsIdentical(t *testing.T) {
 		`make release VERSION="$VERSION"; diff -r "$RELEASE" "out/release/$VERSION"`)
 }
 
-// fakeGitHub stands in for gh release, and keeps the attached files. Like gh, it creates a release only once.
-const fakeGitHub = `#!/bin/sh -e
-if [ "$2" = create ]; then mkdir "$ATTACHED"; else test -d "$ATTACHED"; fi
-for argument; do if [ -f "$argument" ]; then cp "$argument" "$ATTACHED"; fi; done`
-
-// TestPublish runs the release workflow's script, and repeats it as after a failed upload.
+// TestPublish runs the release workflow's script, and repeats it after the release has become immutable.
 func TestPublish(t *testing.T) {
 	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	defer server.Close()
 	prefix := server.Listener.Addr().String() + "/team"
-	images := sh(t, `mkdir bin pulled; export ATTACHED=$PWD/attached PATH=$PWD/bin:$PATH
-		printf '%s' '`+fakeGitHub+`' >bin/gh; chmod +x bin/gh
-		publish() { OUT=$PWD/out "$SOURCE/hack/publish.sh" "$VERSION" `+server.Listener.Addr().String()+` Team/lvs >/dev/null; }
-		publish
-		rm attached/checksums.txt
-		publish
+	images := sh(t, `mkdir pulled; export FAKE_GH_STATE=$PWD FAKE_GH_IMMUTABLE=true GITHUB_OUTPUT=$PWD/outputs PATH=$SOURCE/hack/release/testdata:$PATH
+		publish() { OUT=$PWD/out "$SOURCE/hack/publish.sh" "$1" "$VERSION" `+server.Listener.Addr().String()+` Team/lvs >/dev/null; }
+		publish upload; publish finish
+		publish upload; publish finish
+		test "$(cat draft)" = false
+		source outputs
+		tar -xOf attached/*_image.oci.tar index.json | grep -qF "$digest"
+		helm pull "oci://$chart" --plain-http --destination pulled &>/dev/null
+		cmp attached/lvs-operator-*.tgz pulled/*; rm pulled/*
 		chart="oci://`+prefix+`/charts/lvs-operator --version ${VERSION#v} --plain-http"
 		helm pull $chart --destination pulled &>/dev/null
 		cd attached; sha256sum --check --quiet checksums.txt; cmp lvs-operator-*.tgz ../pulled/*
