@@ -33,6 +33,7 @@ func (c *cluster) count(t *testing.T, size int) counts {
 	used := c.measure(t, "counts", func() { c.replaceOneEach(t, c.apps(pods, true), 200*time.Millisecond) }).per(pods)
 	reconciled = c.agent.total(t, reconciles) - reconciled
 	frames := counted()
+	checkTimerSlack(t, c.processes)
 	found := counts{
 		framesPerBroadcast: frames.announcements / frames.gratuitous,
 		peakMiB:            peaks()[c.standby],

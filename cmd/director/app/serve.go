@@ -26,6 +26,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/platform/capability"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry/capture"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry/export"
@@ -39,6 +40,7 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	}
 	reserveThreads()
 	go tuneGC(ctx)
+	wakeup.CoalesceTimers()
 	log := logging.Start(stderr, o.logLevel, o.logFormat)
 	redirectLogrus(log)
 

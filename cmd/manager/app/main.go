@@ -26,6 +26,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
 	"github.com/lvs-operator/lvs-operator/internal/platform/version"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 const usage = `manager allocates addresses to Services of type LoadBalancer from the Service ranges of
@@ -78,6 +79,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 
 // runManager runs the controllers until ctx is canceled or the Lease is lost.
 func runManager(ctx context.Context, o options, stderr io.Writer) error {
+	wakeup.CoalesceTimers()
 	log := logging.Start(stderr, o.logLevel, o.logFormat)
 	api, err := ctrlmanager.Load(o.kubeconfig)
 	if err == nil {
