@@ -392,7 +392,7 @@ bench-cluster: ## Measure all programs among SIZES=30,300,1000 simulated nodes, 
 	@$(NATIVE) -run TestBenchCluster $(NATIVE_BENCH) $(if $(SIZES),-sizes $(SIZES))
 
 .PHONY: bench-rest
-bench-rest: ## Measure idle directors and health checks, without emulation. BASELINE=COMMIT prints a comparison instead.
+bench-rest: ## Measure idle directors beside keepalived, and health checks, without emulation. BASELINE=COMMIT prints a comparison instead.
 	@$(CHECKOUT_BASELINE)
 	@$(NATIVE) -run TestBenchRest $(NATIVE_BENCH) $(BASELINE_FLAG)
 

@@ -19,6 +19,8 @@ const (
 	restWarmUp = 10 * time.Second
 	// restSample is the interval of a director's audits.
 	restSample = 30 * time.Second
+	// restHeartbeat is the directors' default.
+	restHeartbeat = 50 * time.Millisecond
 )
 
 // restBench adds load to each pool in steps, and has a column for each pool.
@@ -27,6 +29,8 @@ type restBench struct {
 	table *table
 	// processes has the active director of each pool, its standby, and later its agent.
 	processes map[*pool][]*process
+	// vrrp runs only in the first step, because keepalived cannot balance without the kernel's IPVS.
+	vrrp vrrpPair
 }
 
 // restUsage is per second.
@@ -34,6 +38,8 @@ type restUsage struct {
 	costs costs
 	// checks counts those of each pool's active director.
 	checks map[*pool]float64
+	// vrrpMillis is keepalived's CPU time on each of its hosts.
+	vrrpMillis map[string]float64
 }
 
 func TestBenchRest(t *testing.T) {
@@ -48,7 +54,10 @@ func TestBenchRest(t *testing.T) {
 		}
 		p.serve(t, p.hosts(1, v1alpha1.HealthCheckTCP, 10*time.Second)...)
 	}
+	b.vrrp = newVRRPPair(t, restHeartbeat)
 	b.setIdle(t, "One VIP", b.sample(t, "hosts"))
+	b.vrrp.stop(t)
+	b.vrrp = nil
 
 	for i, p := range b.pools {
 		worker := addNode(t, r, network.Worker(1+i), nil)
@@ -88,7 +97,14 @@ func (b *restBench) sample(t *testing.T, phase string) restUsage {
 	}
 	rigtest.Sh(t, farm, "nft 'table ip checks { chain count { type filter hook input priority 0; "+rules+"}; }'")
 	all := slices.Concat(slices.Collect(maps.Values(b.processes))...)
-	used := restUsage{measure(t, phase, all, func() { time.Sleep(restSample) }).per(restSample.Seconds()), map[*pool]float64{}}
+	used := restUsage{checks: map[*pool]float64{}, vrrpMillis: map[string]float64{}}
+	used.costs = measure(t, phase, all, func() {
+		before := b.vrrp.cpuMillis(t)
+		time.Sleep(restSample)
+		for host, after := range b.vrrp.cpuMillis(t) {
+			used.vrrpMillis[host] = (after - before[host]) / restSample.Seconds()
+		}
+	}).per(restSample.Seconds())
 	listing := rigtest.Sh(t, farm, "nft list table ip checks && nft delete table ip checks")
 	for _, p := range b.pools {
 		used.checks[p] = sum(t, listing, p.directors[0].IP()+` counter packets (\d+)`) / restSample.Seconds()
@@ -98,10 +114,21 @@ func (b *restBench) sample(t *testing.T, phase string) restUsage {
 
 func (b *restBench) setIdle(t *testing.T, step string, used restUsage) {
 	t.Helper()
-	for i, role := range []string{"active director", "standby", "agent"}[:len(b.processes[b.pools[0]])] {
-		b.set(t, step+": CPU of the "+role+", ms/s", func(p *pool) float64 { return used.costs[b.processes[p][i]].cpuMillis })
+	cpuRow := func(i int) string {
+		return step + ": CPU of the " + []string{"active director", "standby", "agent"}[i] + ", ms/s"
 	}
-	b.set(t, step+": memory of the active director, MiB", func(p *pool) float64 { return memoryMiB(b.processes[p][0].pid()) })
+	memoryRow := step + ": memory of the active director, MiB"
+	for i := range b.processes[b.pools[0]] {
+		b.set(t, cpuRow(i), func(p *pool) float64 { return used.costs[b.processes[p][i]].cpuMillis })
+	}
+	b.set(t, memoryRow, func(p *pool) float64 { return memoryMiB(b.processes[p][0].pid()) })
+	if b.vrrp != nil {
+		hosts := b.vrrp.activeFirst(t)
+		for i, host := range hosts {
+			b.table.set(cpuRow(i), "keepalived", "%.1f", used.vrrpMillis[host])
+		}
+		b.table.set(memoryRow, "keepalived", "%.1f", b.vrrp.sum(t, hosts[0], memoryMiB))
+	}
 	for _, p := range b.pools {
 		b.processes[p][0].saveProfile(t, step+" heap", "heap?gc=1")
 	}

@@ -80,17 +80,17 @@ func TestBenchTakeoverSettings(t *testing.T) {
 	rigtest.Long(t)
 	results := newTable("System and heartbeat")
 	t.Run("50ms", func(t *testing.T) {
-		compareSettings(t, results, layout{}, layout{heartbeat: 50 * ms}, layout{heartbeat: 50 * ms, keepalived: true})
+		compareSettings(t, results, 100*ms, layout{}, layout{heartbeat: 50 * ms}, layout{heartbeat: 50 * ms, keepalived: true})
 	})
 	t.Run("10ms", func(t *testing.T) {
-		compareSettings(t, results, layout{heartbeat: 10 * ms}, layout{heartbeat: 10 * ms, keepalived: true},
+		compareSettings(t, results, 100*ms, layout{heartbeat: 10 * ms}, layout{heartbeat: 10 * ms, keepalived: true},
 			layout{heartbeat: 10 * ms, keepalived: true, realTime: true})
 	})
 	results.publish(t, "takeover-settings", "bench-takeover")
 }
 
 // compareSettings gives each setting one idle segment, and two that share the power cuts.
-func compareSettings(t *testing.T, results *table, settings ...layout) {
+func compareSettings(t *testing.T, results *table, rest time.Duration, settings ...layout) {
 	segments := newSegments(t, slices.Repeat(settings, 3)...)
 	idle := segments[:len(settings)]
 	for _, s := range idle {
@@ -107,7 +107,7 @@ func compareSettings(t *testing.T, results *table, settings ...layout) {
 		}
 	})
 	defer timer.Stop()
-	times := cutInTurn(t, segments[len(settings):], *cuts/2, 100*ms)
+	times := cutInTurn(t, segments[len(settings):], *cuts/2, rest)
 	<-counted
 	for _, s := range idle {
 		if s.realTime && !hasRealTimeProcess(t, s.active) {
@@ -129,20 +129,26 @@ func hasRealTimeProcess(t *testing.T, node *rigtest.Node) bool {
 	})
 }
 
-// TestBenchTakeoverVersions shows whether a change has slowed the usual takeover. The manual does not publish it.
+// TestBenchTakeoverVersions shows whether a change has slowed takeovers or caused false ones. The manual does not publish it.
 func TestBenchTakeoverVersions(t *testing.T) {
 	rigtest.Long(t)
 	if *baseline == "" {
 		t.Skip("needs BASELINE")
 	}
-	var layouts []layout
-	for _, v := range versions() {
-		layouts = append(layouts, layout{version: v})
+	results := newTable("Heartbeat and version")
+	// Earlier versions do not report when they know their reference hosts, so all rest before each round.
+	const rest = 3 * time.Second
+	t.Run("defaults", func(t *testing.T) { compareSettings(t, results, rest, versionLayouts(0)...) })
+	t.Run("10ms", func(t *testing.T) { compareSettings(t, results, rest, versionLayouts(10*ms)...) })
+	fmt.Printf("The baseline and the control run %s, and the other rows %s.\n\n%s", earlier.commit(t), current.commit(t), results)
+}
+
+// versionLayouts returns the current version, after the baseline and its control if there is one.
+func versionLayouts(heartbeat time.Duration) []layout {
+	if *baseline == "" {
+		return []layout{{heartbeat: heartbeat}}
 	}
-	for l, times := range cutInTurn(t, newSegments(t, slices.Repeat(layouts, 4)...), *cuts/4, 3*time.Second) {
-		slices.Sort(times)
-		t.Logf("%sdirector: the median of %d takeovers is %s, and the maximum %s", l.version, len(times), times[len(times)/2], slices.Max(times))
-	}
+	return []layout{{heartbeat: heartbeat, version: earlier}, {heartbeat: heartbeat, version: earlier, control: true}, {heartbeat: heartbeat}}
 }
 
 // growUnderScrapes adds VIPs, and returns the longest time for which the standby heard nothing from the active director.
@@ -222,8 +228,8 @@ func TestBenchTakeoverFalse(t *testing.T) {
 		{"Both keep pausing for 0.3 s", func(node *rigtest.Node) { t.Cleanup(keepPausing(t, node, 300*ms)) }},
 	}
 	var layouts []layout
-	for _, v := range versions() {
-		layouts = append(layouts, slices.Repeat([]layout{{version: v}}, len(faults))...)
+	for _, l := range versionLayouts(0) {
+		layouts = append(layouts, slices.Repeat([]layout{l}, len(faults))...)
 	}
 	segments := newSegments(t, layouts...)
 	time.Sleep(3 * time.Second) // Earlier versions do not report when they know their reference hosts.
@@ -242,7 +248,11 @@ func TestBenchTakeoverFalse(t *testing.T) {
 		for _, node := range s.nodes {
 			changes += roleChanges(t, node) - before[node]
 		}
-		results.set(faults[i%len(faults)].name, s.version.column(t), "%d", changes)
+		column := s.version.column(t)
+		if s.control {
+			column += ", control"
+		}
+		results.set(faults[i%len(faults)].name, column, "%d", changes)
 	}
 	fmt.Print(results)
 }

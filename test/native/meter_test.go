@@ -76,10 +76,15 @@ func (p *process) debug(ctx context.Context, path string) (string, error) {
 
 func (p *process) cpuMillis(t *testing.T) float64 {
 	t.Helper()
+	return cpuMillis(t, p.pid())
+}
+
+func cpuMillis(t *testing.T, pid int) float64 {
+	t.Helper()
 	// This is the clock of clock_getcpuclockid(3). It includes the threads that have exited.
 	const schedulerClock = 2
 	var used unix.Timespec
-	rigtest.Must(t, unix.ClockGettime(int32(^p.pid()<<3|schedulerClock), &used))
+	rigtest.Must(t, unix.ClockGettime(int32(^pid<<3|schedulerClock), &used))
 	return float64(used.Nano()) / 1e6
 }
 

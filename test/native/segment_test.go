@@ -35,10 +35,16 @@ type layout struct {
 	realTime bool
 	// noGateway also removes the real server. worker adds a node that is no director.
 	noGateway, worker bool
+	// control marks a second copy of the baseline, whose results show how much equal programs differ.
+	control bool
 }
 
 func (l layout) String() string {
 	switch {
+	case l.control:
+		return layout{heartbeat: l.heartbeat}.String() + ", control"
+	case l.version == earlier:
+		return layout{heartbeat: l.heartbeat}.String() + ", baseline"
 	case l.realTime:
 		l.realTime = false
 		return l.String() + ", real-time"
@@ -114,10 +120,15 @@ func (s *segment) attach(host network.Host, n int) network.Host {
 	return host
 }
 
+func addBridge(t *testing.T, name string) {
+	t.Helper()
+	rigtest.Sh(t, "", "ip link add "+name+" arp off up type bridge forward_delay 0 mcast_snooping 0")
+	t.Cleanup(func() { rigtest.Sh(t, "", "ip link delete "+name) })
+}
+
 func (s *segment) addHosts(t *testing.T, r *rigtest.Rig) {
 	t.Helper()
-	rigtest.Sh(t, "", "ip link add "+s.name+" arp off up type bridge forward_delay 0 mcast_snooping 0")
-	t.Cleanup(func() { rigtest.Sh(t, "", "ip link delete "+s.name) })
+	addBridge(t, s.name)
 	router := s.attach(network.Plain(s.name, 1), 1)
 	if s.noGateway {
 		router.Addresses = nil
@@ -214,10 +225,7 @@ func (s *segment) start(t *testing.T, node *rigtest.Node) {
 	if s.heartbeat == 0 {
 		config = fmt.Sprintf(defaultVRRPConfig, vips[0])
 	}
-	command, err := programs.KeepalivedCommand(node.Name, config, "--vrrp")
-	rigtest.Must(t, err)
-	_, err = network.Start(node.Name, node.Name, command...)
-	rigtest.Must(t, err)
+	startKeepalived(t, node.Name, config)
 }
 
 // observe returns the new announcements, and follows the active node.
