@@ -104,7 +104,8 @@ demo: ## Show forwarding, failures and takeovers in one virtual machine. KEEP=1 
 
 .PHONY: demo-native
 demo-native:
-	@hack/progress.sh "compiling the demo" $(GO) list -export -f "{{/* It compiles without linking. */}}" ./hack/demo ./cmd/director ./cmd/realserver
+	@hack/progress.sh "compiling the demo" $(GO) run ./hack/demo/prepare \
+	  $(GO) list -export -f "{{/* It compiles without linking. */}}" ./hack/demo ./cmd/director ./cmd/realserver
 	@$(GO) run ./hack/demo $(if $(KEEP),--keep)
 
 .PHONY: demo-cluster

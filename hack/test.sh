@@ -13,7 +13,14 @@ mkdir -p "$logs"
 slow=$(grep ^Test hack/slow-tests.txt | paste -sd'|')
 # This slow test gives a process two seconds for a health check, so it runs when all others have ended.
 alone=TestHostileChecksFitTheChartsMemoryLimit
+# go test builds and starts packages in the order of its arguments. This one takes longest, and would end alone.
+longest=./test/install
 
+if [[ $mode == quick ]]; then
+  # Debian's packages, the kernel and the trial of KVM need little CPU time, so the compiler runs meanwhile.
+  hack/progress.sh "compiling the programs" "$go" run ./hack/kerneltest -prepare \
+    "$go" list -export -f '{{/* It compiles without linking. */}}' ./cmd/director
+fi
 KUBEBUILDER_ASSETS=$("$go" run ./hack/tool --assets)
 HELM=$("$go" run ./hack/tool --helm)
 export KUBEBUILDER_ASSETS HELM KUBECTL=$KUBEBUILDER_ASSETS/kubectl
@@ -25,8 +32,9 @@ on_host() {
   nice -n 5 "$gotestsum" --format pkgname --format-hide-empty-pkg --jsonfile "$logs/$1.json" -- -p $(($(nproc) + 1)) -timeout 30m "${@:2}"
 }
 
+# Bash makes background commands ignore Ctrl-C, so env restores the signal.
 in_guest() {
-  "$go" run ./hack/kerneltest -timeout 50m "$@" | tee -a "$logs/kernel.log"
+  env --default-signal=INT "$go" run ./hack/kerneltest -timeout 50m "$@" | tee -a "$logs/kernel.log"
 }
 
 # packages_with PATTERN lists the packages whose host tests match a pattern.
@@ -40,11 +48,11 @@ case $mode in
 quick)
   export RAPID_CHECKS=${RAPID_CHECKS:-10}
   in_guest -skip "^($slow)\$" "$@" &
-  on_host all -tags envtest,install -skip "^($slow)\$" ./... || failed=1
+  on_host all -tags envtest,install -skip "^($slow)\$" "$longest" ./... || failed=1
   ;;
 long)
   RAPID_CHECKS=${RAPID_CHECKS:-10} in_guest -run "^($slow)\$" "$@" &
-  on_host slow -tags envtest,install -run "^($slow)\$" -skip "^$alone\$" $(packages_with "^func ($slow)\(") || failed=1
+  on_host slow -tags envtest,install -run "^($slow)\$" -skip "^$alone\$" "$longest" $(packages_with "^func ($slow)\(") || failed=1
   on_host programs -tags programs ./test/programs ./test/monitoring ./cmd/kubectl-lvs/dashboard || failed=1
   in_guest ./test/modules || failed=1
   ;;

@@ -24,6 +24,7 @@ var errTests = errors.New("tests failed")
 
 type options struct {
 	packages    []string
+	prepare     bool
 	run, bench  string
 	skip        string
 	verbose     bool
@@ -72,6 +73,7 @@ func parse(args []string, usage io.Writer) (options, error) {
 	flags.IntVar(&opts.memoryMiB, "memory", 2048, "the guest's memory in `MiB`")
 	flags.IntVar(&opts.cpus, "cpus", 0, "number of guest CPUs; 0 chooses the fastest for the accelerator")
 	flags.DurationVar(&opts.timeout, "timeout", 10*time.Minute, "stop the guest after this time")
+	flags.BoolVar(&opts.prepare, "prepare", false, "run no tests, but install what they need while running the arguments as a command")
 	err := flags.Parse(args)
 	if errors.Is(err, flag.ErrHelp) {
 		fmt.Fprintln(usage, "usage: kerneltest [flags] PACKAGE...")
@@ -100,6 +102,9 @@ func parse(args []string, usage io.Writer) (options, error) {
 }
 
 func run(ctx context.Context, opts options, out io.Writer) error {
+	if opts.prepare {
+		return machine.During(ctx, opts.packages, func(ctx context.Context) error { return prepareMachine(ctx, opts) })
+	}
 	scratch, err := os.MkdirTemp("", "lvs-kerneltest-")
 	if err != nil {
 		return fmt.Errorf("creating a temporary directory: %w", err)

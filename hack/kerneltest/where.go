@@ -127,19 +127,35 @@ func finished(r *results, batch []int) bool {
 	return true
 }
 
-func prepareGuest(ctx context.Context, opts options, binaries []testBinary, scratch string) (guest.Config, error) {
+// prepareMachine installs and caches what tests that share a kernel will need.
+func prepareMachine(ctx context.Context, opts options) error {
+	if opts.kernel != machine.Stable || !useHost(opts.where) {
+		if _, _, err := prepareKernel(ctx, opts); err != nil {
+			return err
+		}
+	}
+	_, err := debianFiles(ctx)
+	return err
+}
+
+func prepareKernel(ctx context.Context, opts options) (machine.Kernel, guest.Accelerator, error) {
 	dir, err := cache.Default()
 	if err != nil {
-		return guest.Config{}, err
+		return machine.Kernel{}, "", err
 	}
 	if err := machine.Install(ctx, os.Stderr, guest.Packages()...); err != nil {
-		return guest.Config{}, err
+		return machine.Kernel{}, "", err
 	}
 	kernel, err := machine.ChosenKernel(ctx, opts.kernel, dir, os.Stderr)
 	if err != nil {
-		return guest.Config{}, err
+		return machine.Kernel{}, "", err
 	}
 	accelerator, err := guest.ChooseAccelerator(ctx, opts.accelerator, dir, kernel, os.Stderr)
+	return kernel, accelerator, err
+}
+
+func prepareGuest(ctx context.Context, opts options, binaries []testBinary, scratch string) (guest.Config, error) {
+	kernel, accelerator, err := prepareKernel(ctx, opts)
 	if err != nil {
 		return guest.Config{}, err
 	}

@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"syscall"
 	"time"
 
@@ -38,9 +37,7 @@ const (
 )
 
 // Needs lists the Debian packages that a rig requires. Start installs them if it runs as root.
-func Needs() []machine.Need {
-	return slices.Concat(guest.Packages(), []machine.Need{{File: "depmod", Package: "kmod"}}, rootfs.Needs())
-}
+func Needs() []machine.Need { return rootfs.BootNeeds() }
 
 // vm is the process that contains the hosts: QEMU, or the first process of a native rig.
 type vm struct {

@@ -78,6 +78,11 @@ func Program(name string) (string, error) {
 // Run runs a program and returns its standard output. An error includes the end of its standard
 // error.
 func Run(ctx context.Context, dir, name string, args ...string) (string, error) {
+	return run(ctx, os.Kill, dir, name, args...)
+}
+
+// run is Run with the signal that the program gets when ctx ends. It waits until the program has exited.
+func run(ctx context.Context, stop os.Signal, dir, name string, args ...string) (string, error) {
 	path, err := Program(name)
 	if err != nil {
 		return "", err
@@ -85,6 +90,7 @@ func Run(ctx context.Context, dir, name string, args ...string) (string, error) 
 	var stdout, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, path, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &stdout, &stderr
+	cmd.Cancel = func() error { return cmd.Process.Signal(stop) }
 	if err := cmd.Run(); err != nil {
 		if ctx.Err() != nil {
 			return "", ctx.Err()
@@ -132,7 +138,8 @@ func aptGet(ctx context.Context, dir string, args ...string) error {
 	}
 	defer release()
 	quiet := []string{"-q", "-o", "DPkg::Lock::Timeout=300", "-o", "APT::Sandbox::User=root"}
-	_, err = Run(ctx, dir, "env", append(append([]string{"DEBIAN_FRONTEND=noninteractive", "apt-get"}, quiet...), args...)...)
+	// After an interrupt, apt-get lets dpkg finish its step. Killing it would leave dpkg running.
+	_, err = run(ctx, os.Interrupt, dir, "env", append(append([]string{"DEBIAN_FRONTEND=noninteractive", "apt-get"}, quiet...), args...)...)
 	return err
 }
 

@@ -63,6 +63,11 @@ func Needs() []machine.Need {
 	return needs
 }
 
+// BootNeeds lists the Debian packages that building a disk and booting a guest from it require.
+func BootNeeds() []machine.Need {
+	return slices.Concat(guest.Packages(), []machine.Need{{File: "depmod", Package: "kmod"}}, Needs())
+}
+
 // Image returns the path of a Kubernetes node's root disk, and builds it if it is not cached.
 func Image(ctx context.Context, tools *toolchain.Toolchain, kernel machine.Kernel, programs toolchain.Distribution) (string, error) {
 	b := &builder{tools: tools, kernel: kernel, files: map[string]string{}}
