@@ -32,7 +32,7 @@ func newServiceAudit(table ServiceTable) serviceAudit {
 	if table == nil {
 		return serviceAudit{}
 	}
-	return serviceAudit{table: table, requested: wakeup.NewSignal(), reads: wakeup.Pacer{DiscountFirst: true}}
+	return serviceAudit{table: table, requested: wakeup.NewSignal(), reads: wakeup.Pacer{DiscountFirst: true, Steady: true}}
 }
 
 // AuditServices reconciles the VIPs whose IPVS services have changed. It never blocks.

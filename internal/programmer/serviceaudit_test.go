@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
@@ -26,6 +27,37 @@ func TestServiceAuditRechecksAChangedVIPTwice(t *testing.T) {
 		}
 		if want := []netstate.Key{deleted, deleted}; !slices.Equal(got, want) {
 			t.Errorf("suspects = %v, want %v", got, want)
+		}
+	})
+}
+
+// timedTable is an IPVS table that takes a given time to read.
+type timedTable struct {
+	reading time.Duration
+	reads   int
+}
+
+func (t *timedTable) Digests(context.Context) (map[netstate.Key]uint64, error) {
+	time.Sleep(t.reading)
+	t.reads++
+	return map[netstate.Key]uint64{}, nil
+}
+
+// An overloaded node stalls a process again and again, with ordinary reads in between.
+func TestRecurringStallsDoNotSuspendTheServiceAudit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := &timedTable{}
+		audit := newServiceAudit(table)
+		for request := 1; request <= 200; request++ {
+			table.reading = time.Millisecond
+			if request%60 == 0 {
+				table.reading = time.Second
+			}
+			audit.suspects(t.Context())
+			if table.reads != request {
+				t.Fatalf("request %d did not read the table", request)
+			}
+			time.Sleep(time.Second)
 		}
 	})
 }

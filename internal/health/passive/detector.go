@@ -97,7 +97,7 @@ type Detector struct {
 // New returns a Detector.
 func New(cfg Config) *Detector {
 	d := &Detector{cfg: cfg, trials: trials{}, suspectedAt: map[netstate.Path]time.Time{}, services: map[netip.AddrPort][]ejection.Service{}}
-	d.surveys.DiscountFirst = true
+	d.surveys = wakeup.Pacer{DiscountFirst: true, Steady: true}
 	for _, tasks := range d.taskGroups() {
 		tasks.SetLimit(maxTasks)
 	}

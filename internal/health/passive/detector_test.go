@@ -267,6 +267,12 @@ func TestDetectionWorksAfterTheNodeWasBusy(t *testing.T) {
 			f.locked(func() { f.stall = 3 * time.Second })
 			time.Sleep(10 * time.Second)
 		},
+		"two stalls": func(f *farm) {
+			for range 2 {
+				f.locked(func() { f.stall = 3 * time.Second })
+				time.Sleep(10 * time.Second)
+			}
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withFarm(t, make([]behavior, 2), func(f *farm) {

@@ -13,6 +13,9 @@ type Pacer struct {
 	// DiscountFirst also discounts the first run, which has nothing to be compared with. It suits a loop that has a
 	// minimum interval of its own, and in which a late run does more harm than an additional one.
 	DiscountFirst bool
+	// Steady means that the operation has about the same work in each run. A slow run is then compared only with the
+	// previous one, so that recurring stalls are all discounted.
+	Steady bool
 
 	// reference is the duration of a recent slow run. Faster runs replace it only as expiry approaches, because an
 	// operation that alternates between slow and fast runs would otherwise be discounted each time.
@@ -27,7 +30,7 @@ func (p *Pacer) Pause(factor int, took time.Duration) time.Duration {
 		counted = min(took, 2*p.reference) // Ordinary variation counts in full.
 	}
 	// After twice the full pause, the share has room for another discounted run.
-	if expiry := time.Now().Add(2 * time.Duration(factor) * took); expiry.After(p.expiry) {
+	if expiry := time.Now().Add(2 * time.Duration(factor) * took); p.Steady || expiry.After(p.expiry) {
 		p.reference, p.expiry = took, expiry
 	}
 	return max(took, time.Duration(factor)*counted)
