@@ -12,7 +12,12 @@ import (
 // During calls prepare while a command, such as a compiler, runs with this process's output. The first failure of
 // either, or a signal, stops both. It returns when both have ended, and reports only that first cause.
 func During(ctx context.Context, command []string, prepare func(context.Context) error) error {
-	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	// nohup ignores SIGHUP, and a handler for that signal would undo this.
+	if !signal.Ignored(syscall.SIGHUP) {
+		signals = append(signals, syscall.SIGHUP)
+	}
+	ctx, stop := signal.NotifyContext(ctx, signals...)
 	defer stop()
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -57,6 +58,22 @@ func TestDuringStopsThePreparationAndWaitsForIt(t *testing.T) {
 	})
 	if want := "compiling: exit status 3"; err == nil || err.Error() != want || !ended {
 		t.Errorf("got %v, and the preparation ended: %t; want %q after its end", err, ended, want)
+	}
+}
+
+// A first run is long, so users start it with nohup and log out.
+func TestDuringSurvivesAHangupUnderNohup(t *testing.T) {
+	if os.Getenv("UNDER_NOHUP") != "" {
+		err := During(t.Context(), []string{"sh", "-c", "kill -HUP $PPID; sleep 0.3"}, func(context.Context) error { return nil })
+		if err != nil {
+			t.Error(err)
+		}
+		return
+	}
+	child := exec.CommandContext(t.Context(), "nohup", os.Args[0], "-test.run=^"+t.Name()+"$")
+	child.Env = append(os.Environ(), "UNDER_NOHUP=1")
+	if out, err := child.CombinedOutput(); err != nil {
+		t.Errorf("%v: %s", err, out)
 	}
 }
 
