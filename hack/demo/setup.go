@@ -7,10 +7,12 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/lvs-operator/lvs-operator/hack/demo/requirements"
 	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
 	"github.com/lvs-operator/lvs-operator/hack/rig"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
@@ -82,20 +84,13 @@ func runDemo(ctx context.Context, o options, out io.Writer) (err error) {
 
 // introduce prints what is about to happen, or returns what this machine lacks.
 func introduce(ctx context.Context, tools *toolchain.Toolchain, out io.Writer) error {
-	compiles, err := tools.MustCompileAssets(ctx)
+	compiles, err := requirements.Check(ctx, tools)
 	if err != nil {
 		return err
-	}
-	have, err := inspect(string(tools.Cache), !compiles)
-	if err != nil {
-		return err
-	}
-	if err := have.check(); err != nil {
-		return fmt.Errorf("the demo cannot run here:\n%w", err)
 	}
 	fmt.Fprint(out, introduction)
 	if compiles {
-		fmt.Fprintf(out, "The first run builds the API server from source, which takes about 10 minutes on 2 cores. This machine has %d.\n", have.cores)
+		fmt.Fprintf(out, "The first run builds the API server from source, which takes about 10 minutes on 2 cores. This machine has %d.\n", runtime.NumCPU())
 		fmt.Fprintln(out, "To skip that, install micromamba, or set KUBEBUILDER_ASSETS to a directory with etcd, kube-apiserver and kubectl.")
 	}
 	return nil

@@ -1,7 +1,9 @@
-package main
+// Package requirements checks whether this machine can run the demo.
+package requirements
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -10,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
+	"github.com/lvs-operator/lvs-operator/hack/lab/rootfs"
 	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
-	"github.com/lvs-operator/lvs-operator/hack/rig"
 )
 
 // Requirements of the demo, and of the first run, which compiles the API server.
@@ -19,6 +21,21 @@ const (
 	diskMiB, buildDiskMiB     = 500, 4000
 	memoryMiB, buildMemoryMiB = 2000, 3500
 )
+
+// Check returns what this machine lacks, and reports whether the demo must compile the API server.
+func Check(ctx context.Context, tools *toolchain.Toolchain) (compiles bool, err error) {
+	if compiles, err = tools.MustCompileAssets(ctx); err != nil {
+		return false, err
+	}
+	have, err := inspect(string(tools.Cache), !compiles)
+	if err != nil {
+		return false, err
+	}
+	if err := have.check(); err != nil {
+		return false, fmt.Errorf("the demo cannot run here:\n%w", err)
+	}
+	return compiles, nil
+}
 
 // resources describes the machine that runs the demo.
 type resources struct {
@@ -30,7 +47,6 @@ type resources struct {
 	// folder is the directory whose free space diskMiB is.
 	folder             string
 	diskMiB, memoryMiB uint64
-	cores              int
 	// built reports whether the API server is available without compiling it.
 	built bool
 }
@@ -38,11 +54,11 @@ type resources struct {
 // inspect returns the resources of this machine.
 func inspect(folder string, built bool) (resources, error) {
 	r := resources{
-		system: runtime.GOOS + "/" + runtime.GOARCH, root: os.Geteuid() == 0, cores: runtime.NumCPU(), folder: folder, built: built,
+		system: runtime.GOOS + "/" + runtime.GOARCH, root: os.Geteuid() == 0, folder: folder, built: built,
 	}
 	_, err := machine.Program("apt-get")
 	r.apt = err == nil
-	for _, need := range rig.Needs() {
+	for _, need := range rootfs.BootNeeds() {
 		if !installed(need) {
 			r.missing = append(r.missing, need.Package)
 		}
