@@ -107,6 +107,8 @@ type Backends struct {
 	Failed []netip.Addr
 	// Finishing are the terminating pods that keep their UDP flows. No rule depends on them, so Equal ignores them.
 	Finishing []Backend
+	// Unused are the service's pods that are not in Pods, such as drained ones. They may have open connections. Equal ignores them too.
+	Unused []netip.Addr
 	// Masqueraded are the sorted pods that see the node's address instead of the client's, because
 	// their replies would otherwise bypass the node.
 	Masqueraded []netip.Addr

@@ -186,6 +186,7 @@ func (p *Plan) AddService(s Service, previous map[netstate.DestinationKey]time.T
 	for _, pod := range s.Pods {
 		switch key := s.keyOf(pod); {
 		case pod.effectiveRank() != best, slices.Contains(ejected, key):
+			backends.Unused = append(backends.Unused, pod.Addr)
 			continue
 		case best == Serving:
 			since, ok := previous[key]

@@ -3,6 +3,7 @@ package nodeplan
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -52,6 +53,14 @@ func TestAddService(t *testing.T) {
 				t.Errorf("backends = %s, want %s", got, tc.want)
 			}
 		})
+	}
+}
+
+func TestDrainedPodStaysListed(t *testing.T) {
+	p, s := New(), service(parsed.Policy{}, Pod{Health: health.Up}, Pod{Rank: Idle, Health: health.Up})
+	p.AddService(s, nil, time.Time{})
+	if got, want := p.Services[web].Unused, []netip.Addr{s.Pods[1].Addr}; !slices.Equal(got, want) {
+		t.Errorf("the unused pods are %v, want %v", got, want)
 	}
 }
 

@@ -16,7 +16,7 @@ type desired struct {
 	own      []netip.Addr
 	// inherited are the VIPs of an earlier process's table, whose services may no longer exist.
 	inherited map[netip.Addr]bool
-	// sources are the current and former VIPs of egress.
+	// sources are the VIPs of egress, and former ones that may still have flows.
 	sources map[netip.Addr]bool
 	egress  netstate.Egress
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -42,7 +43,7 @@ type Reconciler struct {
 
 	mu      sync.Mutex
 	desired *desired
-	// usedPods are those to which this process or its predecessor may have forwarded. It is nil before the first Expect.
+	// usedPods are the listed pods to which this process or its predecessor may have forwarded. It is nil before the first Expect.
 	usedPods   map[netip.Addr]bool
 	diversions diversions
 	pods       podConnections
@@ -96,20 +97,20 @@ func (r *Reconciler) Expect(hop netstate.LastHop, rewritten bool) (retained map[
 	return retained
 }
 
+// recordPods forgets an address once no service lists it, because a new pod may get it.
 func (r *Reconciler) recordPods(hop netstate.LastHop) {
-	if r.usedPods == nil {
-		r.usedPods = map[netip.Addr]bool{}
-		for _, backends := range hop.Services {
-			for _, pod := range backends.Failed {
-				r.usedPods[pod] = true
+	used, isFirst := map[netip.Addr]bool{}, r.usedPods == nil
+	for _, backends := range hop.Services {
+		for _, pod := range backends.Pods {
+			used[pod.Addr] = true
+		}
+		for _, pod := range slices.Concat(backends.Failed, backends.Unused) {
+			if isFirst || r.usedPods[pod] {
+				used[pod] = true
 			}
 		}
 	}
-	for _, backends := range hop.Services {
-		for _, pod := range backends.Pods {
-			r.usedPods[pod.Addr] = true
-		}
-	}
+	r.usedPods = used
 }
 
 // Reconcile starts the dumps that are needed, and returns the failure of an earlier one. Call it after the rules have changed.
@@ -131,6 +132,7 @@ func (r *Reconciler) Reconcile() error {
 		r.running = true
 		go r.run(audit)
 	}
+	r.forgetFormerVIPs()
 	failure := r.failure
 	r.failure = nil
 	if failure != nil {
@@ -154,10 +156,22 @@ func (r *Reconciler) run(audit bool) {
 	if audit {
 		r.auditAt = time.Now().Add(max(auditInterval, r.audits.Pause(auditPause, time.Since(start))))
 	}
-	if len(r.expected) == 0 {
-		r.desired.inherited = nil
-	}
 	r.running = false
+	r.forgetFormerVIPs()
+}
+
+// forgetFormerVIPs waits until no dump is left that must delete their flows. Another program may use such an address next.
+func (r *Reconciler) forgetFormerVIPs() {
+	if r.running || len(r.expected) > 0 {
+		return
+	}
+	r.desired.inherited = nil
+	if egress := r.desired.egress; !egress.Incomplete {
+		maps.DeleteFunc(r.desired.sources, func(vip netip.Addr, _ bool) bool {
+			_, current := egress.Sources[vip]
+			return !current
+		})
+	}
 }
 
 // clean deletes the stale flows that a filter selects, and records the others. The caller holds r.mu.
