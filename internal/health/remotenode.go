@@ -4,11 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"sync"
 	"syscall"
+	"time"
 )
+
+// responseTTL is how long after its last check a host is remembered, as for a node that briefly has no pod.
+// Another node may get its address later.
+const responseTTL = time.Hour
 
 // RemoteNodeCheck passes if a host accepts or refuses a TCP connection. A host firewall may drop
 // the probes, so failures are inconclusive until the host has responded once. The zero value is
@@ -17,8 +23,9 @@ type RemoteNodeCheck struct {
 	// Dial replaces the dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-	mu        sync.Mutex
-	responded map[netip.Addr]struct{}
+	mu sync.Mutex
+	// checkedAt has the time of the last check of each host that has responded.
+	checkedAt map[netip.Addr]time.Time
 }
 
 // Check implements Checker.
@@ -31,18 +38,33 @@ func (c *RemoteNodeCheck) Check(ctx context.Context, target Target) (Feedback, e
 	if err == nil {
 		_ = conn.Close()
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err == nil || errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) {
-		if c.responded == nil {
-			c.responded = map[netip.Addr]struct{}{}
-		}
-		c.responded[target.Addr] = struct{}{}
+	responds := err == nil || errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET)
+	hasResponded := c.record(target.Addr, responds)
+	if responds {
 		return Feedback{}, nil
 	}
 	err = connectError(err)
-	if _, before := c.responded[target.Addr]; !before && !errors.Is(err, ErrInconclusive) {
+	if !hasResponded && !errors.Is(err, ErrInconclusive) {
 		return Feedback{}, fmt.Errorf("%w: the node has never responded: %w", ErrInconclusive, err)
 	}
 	return Feedback{}, err
+}
+
+// record notes a check, and reports whether the host has responded to this or an earlier one.
+func (c *RemoteNodeCheck) record(host netip.Addr, responds bool) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	expired := func(_ netip.Addr, checkedAt time.Time) bool { return now.Sub(checkedAt) > responseTTL }
+	if expired(host, c.checkedAt[host]) {
+		if !responds {
+			return false
+		}
+		maps.DeleteFunc(c.checkedAt, expired)
+	}
+	if c.checkedAt == nil {
+		c.checkedAt = map[netip.Addr]time.Time{}
+	}
+	c.checkedAt[host] = now
+	return true
 }

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestRemoteNodeCheck(t *testing.T) {
@@ -52,4 +54,33 @@ func TestRemoteNodeCheck(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRemoteNodeCheckForgetsFormerNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var result error = syscall.ECONNREFUSED
+		check := &RemoteNodeCheck{Dial: func(context.Context, string, string) (net.Conn, error) { return nil, result }}
+		isInconclusive := func(node netip.Addr) bool {
+			_, err := check.Check(t.Context(), Target{Type: RemoteNode, Addr: node, Port: 7960})
+			return errors.Is(err, ErrInconclusive)
+		}
+		dead, replaced := netip.MustParseAddr("192.0.2.31"), netip.MustParseAddr("192.0.2.32")
+		isInconclusive(dead)
+		isInconclusive(replaced)
+		result = context.DeadlineExceeded
+		for range 24 * 60 {
+			time.Sleep(time.Minute)
+			if isInconclusive(dead) {
+				t.Fatal("a node that is still checked has been forgotten")
+			}
+		}
+		if !isInconclusive(replaced) {
+			t.Error("a new node behind a firewall fails, because its predecessor has responded")
+		}
+		result = syscall.ECONNREFUSED
+		isInconclusive(replaced.Next())
+		if len(check.checkedAt) != 2 {
+			t.Errorf("the check remembers %v, want the two current nodes", check.checkedAt)
+		}
+	})
 }

@@ -125,8 +125,9 @@ func (c *Checker) update(node netip.Addr, change func(t *tunnel, now time.Time))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t, now := c.tunnels[node], time.Now()
-	if t == nil {
-		maps.DeleteFunc(c.tunnels, func(_ netip.Addr, old *tunnel) bool { return now.Sub(old.checkedAt) > historyTTL })
+	expired := func(_ netip.Addr, old *tunnel) bool { return now.Sub(old.checkedAt) > historyTTL }
+	if t == nil || expired(node, t) {
+		maps.DeleteFunc(c.tunnels, expired)
 		t = &tunnel{}
 		c.tunnels[node] = t
 	}

@@ -152,3 +152,27 @@ func TestWorkingTunnelCausesNoReads(t *testing.T) {
 		}
 	})
 }
+
+func TestNewNodeDoesNotInheritTheHistoryOfItsAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		checker := New(Config{
+			VIP:       func(_, _ netip.Addr) (netip.Addr, bool) { return vip, true },
+			Probe:     func(context.Context, netip.Addr, netip.Addr) (bool, error) { return false, vipprobe.ErrNoRoute },
+			NodeFails: func(netip.Addr) bool { return false },
+			Log:       slog.New(slog.DiscardHandler),
+		})
+		target := health.Target{Type: health.Tunnel, Addr: node}
+		var err error
+		for range 10 {
+			time.Sleep(time.Second)
+			_, err = checker.Check(t.Context(), target)
+		}
+		if err == nil {
+			t.Fatal("the first node's tunnel is not broken")
+		}
+		time.Sleep(2 * historyTTL)
+		if feedback, err := checker.Check(t.Context(), target); err != nil || feedback.OnTrial {
+			t.Errorf("the first check of the next node returns %+v and %v", feedback, err)
+		}
+	})
+}
