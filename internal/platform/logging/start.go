@@ -16,7 +16,7 @@ import (
 func Start(out io.Writer, level slog.Level, format Format) *slog.Logger {
 	log := format.Logger(out, level)
 	slog.SetDefault(log)
-	libraries := logr.FromSlogHandler(WithoutRepeats(log.Handler()))
+	libraries := logr.FromSlogHandler(withoutLateEvents{WithoutRepeats(log.Handler())})
 	ctrllog.SetLogger(libraries)
 	klog.SetLogger(libraries)
 	log.Info("Starting", "version", version.Get())
