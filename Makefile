@@ -259,7 +259,14 @@ test-busy: ## Remove servers whose clients send every millisecond, on a rig with
 
 .PHONY: test-counts
 test-counts: ## Compare the frames, API writes, watch traffic and memory of two simulated clusters, without emulation. PRODUCT works as for e2e.
-	$(NATIVE) -skip ^TestBench -args $(NATIVE_FLAGS)
+	$(NATIVE) -skip '^Test(Bench|Soak)' -args $(NATIVE_FLAGS)
+
+.PHONY: test-soak test-soak-native test-soak-guest
+test-soak: test-soak-native test-soak-guest ## Check that nothing grows with replaced objects, traffic and takeovers. ROUNDS=20 replaces more objects, and PROFILES=DIR keeps their heap profiles. PRODUCT works as for e2e.
+test-soak-native:
+	$(NATIVE) -run '^TestSoak$$' -args $(NATIVE_FLAGS) $(if $(ROUNDS),-rounds $(ROUNDS))
+test-soak-guest:
+	$(RIG) -timeout $(VIRTUAL_TIMEOUT) -v ./test/soak -args $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 
 .PHONY: test-host-ports
 test-host-ports: ## Compare the host port conflicts of check and why with the real portmap plugin and kube-proxy, without emulation.
