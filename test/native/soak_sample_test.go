@@ -22,11 +22,17 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
 )
 
-// heapMargin is the growth of one allocation site, in KiB, below which a profile's sampling error may be the cause.
-const heapMargin = 100
+// One allocation site may grow by heapMargin KiB and by heapFraction of its size, because a profile has a sampling error.
+const heapMargin, heapFraction = 100, 0.05
 
-// boundedSites are caches whose limit is a time or a size that the test does not reach.
-var boundedSites = regexp.MustCompile(`tools/events|recordEvents|hosts.\(\*Table\)|RouteCache|recordRoutes`)
+// bounded matches the functions whose allocations have a limit that the test does not reach.
+var bounded = regexp.MustCompile(strings.Join([]string{
+	`tools/events|recordEvents`, // Events expire after 12 minutes.
+	`hosts\.\(\*Table\)`,        // Records expire after an hour.
+	`RouteCache|recordRoutes`,   // These caches are emptied when they are full.
+	`prometheus\.addToBucket`,   // A native histogram has a maximum number of buckets.
+	`vacancyTracker`,            // The map keeps the capacity of the minute with the most deleted pods.
+}, "|"))
 
 func (s *soak) sample(t *testing.T, name string) growth.Sample {
 	t.Helper()
@@ -38,9 +44,7 @@ func (s *soak) sample(t *testing.T, name string) growth.Sample {
 		rigtest.Must(t, errors.Join(err, secondErr))
 		keep(t, name+"-"+p.name+".pprof", profile)
 		for site, kiB := range heapBySite(t, profile) {
-			if !boundedSites.MatchString(site) {
-				sample[p.name+": KiB allocated by "+site] = growth.Figure{Value: kiB, Margin: heapMargin}
-			}
+			sample[p.name+": KiB allocated by "+site] = growth.Figure{Value: kiB, Margin: heapMargin + heapFraction*kiB}
 		}
 		sample.AddProcess(t, p.name, p.daemon)
 		if p.name != "manager" {
@@ -83,6 +87,7 @@ func keep(t *testing.T, name, content string) {
 }
 
 // heapBySite returns the live KiB of a heap profile, by the innermost function of this project or of client-go.
+// It omits what is bounded.
 func heapBySite(t *testing.T, profile string) map[string]float64 {
 	t.Helper()
 	unzipped, err := gzip.NewReader(strings.NewReader(profile))
@@ -114,6 +119,9 @@ func heapBySite(t *testing.T, profile string) map[string]float64 {
 		var stack []string
 		for _, location := range numbers[1] {
 			stack = append(stack, frames[location]...)
+		}
+		if numbers[2][3] == 0 || slices.ContainsFunc(stack, bounded.MatchString) {
+			continue
 		}
 		site := "other libraries"
 		for _, prefix := range []string{"k8s.io/client-go/", "github.com/lvs-operator/lvs-operator/"} {
