@@ -23,10 +23,34 @@ func (c *Client) FailStatic() FailStatic {
 
 // Arm extends failstatic.Tables.Arm.
 func (f FailStatic) Arm(link string, vips []netip.Addr, lifetime time.Duration) error {
-	if err := f.Tables.Arm(link, vips, lifetime); err != nil || lifetime == 0 {
+	if err := f.Tables.Arm(link, vips, lifetime); err != nil {
 		return err
 	}
+	if lifetime == 0 {
+		return f.leaveGroups(link, vips)
+	}
 	return f.groups.Join(link, vips)
+}
+
+// SetLone extends failstatic.Tables.SetLone.
+func (f FailStatic) SetLone(link string, add, remove []netip.Addr) error {
+	if err := f.Tables.SetLone(link, add, remove); err != nil {
+		return err
+	}
+	return f.leaveGroups(link, remove)
+}
+
+// leaveGroups follows the removal of VIPs. It reads the remaining ones, because several VIPs can share a group.
+func (f FailStatic) leaveGroups(link string, removed []netip.Addr) error {
+	if !slices.ContainsFunc(removed, netip.Addr.Is6) {
+		return nil
+	}
+	armed, armedErr := f.Armed(link)
+	lone, loneErr := f.Lone(link)
+	if err := errors.Join(armedErr, loneErr); err != nil {
+		return err
+	}
+	return f.groups.Leave(link, slices.Concat(armed, lone)...)
 }
 
 // Remove extends failstatic.Tables.Remove.

@@ -93,3 +93,20 @@ func TestFailedRequestsOfMemberships(t *testing.T) {
 		return func() error { return m.Join("eth0", []netip.Addr{vip6, vip6.Next()}) }, func() error { return m.Leave("eth0") }
 	})
 }
+
+func TestLeaveKeepsSharedGroups(t *testing.T) {
+	faults.Sweep(t, func(n *faults.Node) func() error {
+		m := Memberships{Links: newLinks(n)}
+		n.Must(m.Join("eth0", []netip.Addr{vip6, vip6.Next()}))
+		return func() error {
+			if err := m.Leave("eth0", vip4, netip.MustParseAddr("2001:db8:1::100")); err != nil {
+				return err
+			}
+			entries, err := m.Links.listProxies()
+			if err == nil && (len(entries) != 1 || FromIP(entries[0].IP) != membershipOf(vip6)) {
+				n.T.Errorf("the proxy entries are %v, want only that of the group of %s", entries, vip6)
+			}
+			return err
+		}
+	})
+}

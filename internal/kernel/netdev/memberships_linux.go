@@ -24,17 +24,21 @@ func (m Memberships) Join(name string, vips []netip.Addr) error {
 		if vip.Is4() {
 			continue
 		}
-		addr := membershipPrefix.Addr().As16()
-		copy(addr[13:], vip.AsSlice()[13:])
-		if err := m.Links.ns.Route.NeighSet(proxyEntry(link, netip.AddrFrom16(addr))); err != nil {
+		if err := m.Links.ns.Route.NeighSet(proxyEntry(link, membershipOf(vip))); err != nil {
 			return fmt.Errorf("joining the multicast group of %s: %w", vip, err)
 		}
 	}
 	return nil
 }
 
-// Leave undoes all calls of Join for an interface.
-func (m Memberships) Leave(name string) error {
+func membershipOf(vip netip.Addr) netip.Addr {
+	addr := membershipPrefix.Addr().As16()
+	copy(addr[13:], vip.AsSlice()[13:])
+	return netip.AddrFrom16(addr)
+}
+
+// Leave undoes all calls of Join for an interface, except for the groups of some VIPs.
+func (m Memberships) Leave(name string, except ...netip.Addr) error {
 	link, err := m.Links.ByName(name)
 	if errors.Is(err, ErrNoLink) {
 		return nil
@@ -42,9 +46,17 @@ func (m Memberships) Leave(name string) error {
 	if err != nil {
 		return err
 	}
+	kept := map[netip.Addr]bool{}
+	for _, vip := range except {
+		if vip.Is6() {
+			kept[membershipOf(vip)] = true
+		}
+	}
 	entries, err := m.Links.listProxies()
 	for _, entry := range entries {
-		if addr := FromIP(entry.IP); entry.LinkIndex == link.Attrs().Index && membershipPrefix.Contains(addr) {
+		addr := FromIP(entry.IP)
+		isMembership := entry.LinkIndex == link.Attrs().Index && membershipPrefix.Contains(addr)
+		if isMembership && !kept[addr] {
 			err = errors.Join(err, m.Links.deleteProxy(link, addr))
 		}
 	}
