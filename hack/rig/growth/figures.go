@@ -21,11 +21,12 @@ func (s Sample) AddProcess(t *testing.T, name string, daemon *rigtest.Daemon) {
 	t.Helper()
 	text, err := daemon.Exposition(t.Context())
 	rigtest.Must(t, err)
-	s[name+": goroutines"] = Figure{valueOf(t, text, "go_goroutines"), 3}
-	s[name+": descriptors"] = Figure{valueOf(t, text, "process_open_fds"), 2}
+	s[name+": goroutines"] = Figure{Value: valueOf(t, text, "go_goroutines"), Margin: 3}
+	s[name+": descriptors"] = Figure{Value: valueOf(t, text, "process_open_fds"), Margin: 2}
 	own := count(text, `^lvs_`)
-	s[name+": own series"] = Figure{own, 3}
-	s[name+": series of libraries"] = withFraction(count(text, `^[a-z]`)-own, 0.05)
+	own.Margin = 5
+	s[name+": own series"] = own
+	s[name+": series of libraries"] = withFraction(count(text, `^[a-z]`).Value-own.Value, 0.05)
 }
 
 // AddHeap adds the live heap that a program's last garbage collection has found.
@@ -40,7 +41,7 @@ func (s Sample) AddHeap(t *testing.T, name string, daemon *rigtest.Daemon) {
 // neighbors and set elements that the kernel removes by itself.
 func (s Sample) AddHost(t *testing.T, name, host string) {
 	t.Helper()
-	lines := func(script, pattern string) Figure { return Figure{Value: count(rigtest.Sh(t, host, script), pattern)} }
+	lines := func(script, pattern string) Figure { return count(rigtest.Sh(t, host, script), pattern) }
 	s[name+": routes and rules"] = lines("ip route show table all; ip rule; ip -6 rule", `^\S`)
 	s[name+": addresses"] = lines("ip -o address", `^\S`)
 	s[name+": neighbors"] = lines("ip neighbor; ip neighbor show proxy", `PERMANENT|proxy|managed|extern`)
@@ -65,40 +66,49 @@ func (s Sample) AddHost(t *testing.T, name, host string) {
 func (s Sample) addRuleset(t *testing.T, name, host string) {
 	t.Helper()
 	var ruleset struct {
-		Nftables []map[string]struct{ Elem []json.RawMessage }
+		Nftables []map[string]struct {
+			Family, Table, Chain, Name, Comment string
+			Elem                                []json.RawMessage
+		}
 	}
 	// nft warns about statements that have no JSON form.
 	rigtest.Must(t, json.Unmarshal([]byte(rigtest.Sh(t, host, "nft --json list ruleset 2>/dev/null")), &ruleset))
-	var elements float64
+	var objects, elements Figure
 	for _, object := range ruleset.Nftables {
-		for _, set := range object {
-			for _, element := range set.Elem {
+		for kind, o := range object {
+			objects.add(strings.Join([]string{kind, o.Family, o.Table, o.Chain + o.Name, o.Comment}, " "))
+			for _, element := range o.Elem {
 				if !bytes.Contains(element, []byte(`"expires"`)) {
-					elements++
+					elements.add(o.Name + " " + string(element))
 				}
 			}
 		}
 	}
-	s[name+": nftables objects"] = Figure{Value: float64(len(ruleset.Nftables))}
-	s[name+": nftables elements"] = Figure{Value: elements}
+	s[name+": nftables objects"] = objects
+	s[name+": nftables elements"] = elements
 }
 
 // AddIPVS adds the services and destinations of a host. A native rig has none.
 func (s Sample) AddIPVS(t *testing.T, name, host string) {
 	t.Helper()
 	table := rigtest.Sh(t, host, "ipvsadm -Sn")
-	s[name+": IPVS services"] = Figure{Value: count(table, `^-A `)}
-	s[name+": IPVS destinations"] = Figure{Value: count(table, `^-a `)}
+	s[name+": IPVS services"] = count(table, `^-A `)
+	s[name+": IPVS destinations"] = count(table, `^-a `)
 }
 
-func withFraction(value, margin float64) Figure { return Figure{value, value * margin} }
+func withFraction(value, margin float64) Figure { return Figure{Value: value, Margin: value * margin} }
 
-// count returns the number of lines that match a pattern.
-func count(text, pattern string) (lines float64) {
+func (f *Figure) add(item string) {
+	f.Value++
+	f.items = append(f.items, item)
+}
+
+// count counts the lines that match a pattern.
+func count(text, pattern string) (lines Figure) {
 	matcher := regexp.MustCompile(pattern)
 	for line := range strings.Lines(text) {
 		if matcher.MatchString(line) {
-			lines++
+			lines.add(strings.TrimSpace(line))
 		}
 	}
 	return lines

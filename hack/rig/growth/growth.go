@@ -15,7 +15,11 @@ import (
 const pollInterval = 20 * time.Second
 
 // Figure is one measurement, which may exceed an earlier one by Margin.
-type Figure struct{ Value, Margin float64 }
+type Figure struct {
+	Value, Margin float64
+	// items are what Value counts, if that is known.
+	items []string
+}
 
 // Sample has figures by name. A missing figure is 0.
 type Sample map[string]Figure
@@ -29,8 +33,9 @@ func WantNone(t *testing.T, early Sample, timeout time.Duration, sample func() S
 		time.Sleep(pollInterval)
 		next := sample()
 		for name, figure := range lowest {
-			figure.Value = min(figure.Value, next[name].Value)
-			lowest[name] = figure
+			if next[name].Value < figure.Value {
+				lowest[name] = next[name]
+			}
 		}
 	}
 	var table strings.Builder
@@ -41,7 +46,8 @@ func WantNone(t *testing.T, early Sample, timeout time.Duration, sample func() S
 	}
 	t.Logf("early and late figures:%s", &table)
 	for _, name := range lowest.above(early) {
-		t.Errorf("%s grew from %.0f to %.0f", name, early[name].Value, lowest[name].Value)
+		added := slices.DeleteFunc(lowest[name].items, func(item string) bool { return slices.Contains(early[name].items, item) })
+		t.Errorf("%s grew from %.0f to %.0f\n%s", name, early[name].Value, lowest[name].Value, strings.Join(added, "\n"))
 	}
 }
 
