@@ -63,6 +63,9 @@ func (s Sample) AddHost(t *testing.T, name, host string) {
 	s[name+": bytes of state files"] = withFraction(size, 0.05)
 }
 
+// relaySets may or may not exist while they are empty.
+var relaySets = regexp.MustCompile(`^(relay|moving)[46]$`)
+
 func (s Sample) addRuleset(t *testing.T, name, host string) {
 	t.Helper()
 	var ruleset struct {
@@ -76,7 +79,9 @@ func (s Sample) addRuleset(t *testing.T, name, host string) {
 	var objects, elements Figure
 	for _, object := range ruleset.Nftables {
 		for kind, o := range object {
-			objects.add(strings.Join([]string{kind, o.Family, o.Table, o.Chain + o.Name, o.Comment}, " "))
+			if !relaySets.MatchString(o.Name) {
+				objects.add(strings.Join([]string{kind, o.Family, o.Table, o.Chain + o.Name, o.Comment}, " "))
+			}
 			for _, element := range o.Elem {
 				if !bytes.Contains(element, []byte(`"expires"`)) {
 					elements.add(o.Name + " " + string(element))
