@@ -1,0 +1,46 @@
+package arming
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
+	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/gossip"
+)
+
+// A kernel that is disarmed too early leaves the VIP unanswered, and one that stays armed competes with the successor.
+func TestWhatDisarmsAFormerLeader(t *testing.T) {
+	for name, tc := range map[string]struct {
+		// claims are those of a running peer. The director led the only group in epoch 5.
+		claims []gossip.Claim
+		change func(*state.View)
+		role   role
+		want   action
+	}{
+		"a later epoch":                {role: standby, claims: []gossip.Claim{{Epoch: 6}}, want: disarm},
+		"an earlier epoch":             {role: standby, claims: []gossip.Claim{{Epoch: 4}}, want: keep},
+		"a peer that is yielding":      {role: standby, claims: []gossip.Claim{{Epoch: 6, Yielding: true}}, want: keep},
+		"groups that the pool lacks":   {role: standby, claims: []gossip.Claim{{Group: -1, Epoch: 6}, {Group: 1, Epoch: 6}}, want: keep},
+		"a claim while it still leads": {role: unknown, claims: []gossip.Claim{{Epoch: 6}}, change: func(v *state.View) { v.Groups[0].Leader = true }, want: keep},
+		"no carrier while it leads":    {role: unknown, change: func(v *state.View) { v.Groups[0].Leader, v.Links[0].Running = true, false }, want: keep},
+		"a pool without the guard":     {role: active, change: func(v *state.View) { v.Pool.Guard = false }, want: disarm},
+		"an unusable link":             {role: active, change: func(v *state.View) { v.Links[0].Err = errors.ErrUnsupported }, want: disarm},
+		"a VIP before all plans":       {role: unknown, want: keep},
+		"a VIP that no plan has":       {role: unknown, change: func(v *state.View) { v.Candidacy.Candidate = true }, want: disarm},
+		"a planned VIP":                {role: standby, change: func(v *state.View) { v.Candidacy.Candidate = true }, want: keep},
+	} {
+		set := peers.Set{Gossip: gossip.View{Members: []gossip.Member{{Liveness: statetest.Alive, DirectClaims: tc.claims}}}}
+		view := statetest.NewEnv(1, &set).View()
+		view.Groups[0].Decision = election.Decision{Epoch: 5}
+		if tc.change != nil {
+			tc.change(view)
+		}
+		if got := poolStateOf(view, set, "eth0").decide(tc.role, 0); got != tc.want {
+			names := map[action]string{keep: "keep", arm: "arm", disarm: "disarm"}
+			t.Errorf("%s: the action is %s, want %s", name, names[got], names[tc.want])
+		}
+	}
+}
