@@ -1,0 +1,63 @@
+package topology
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+func prefixList(text string) (all []netip.Prefix) {
+	for field := range strings.FieldsSeq(text) {
+		all = append(all, netip.MustParsePrefix(field))
+	}
+	return all
+}
+
+// Directors derive a node's IPVS destinations from its first address, so another one would end its connections.
+func TestNodeKeepsTheAddressesThatDirectorsChose(t *testing.T) {
+	for name, tc := range map[string]struct{ previous, current, want string }{
+		"a lower address is added":     {previous: "10.0.0.9/24", current: "10.0.0.2/24 10.0.0.9/24", want: "10.0.0.9/24 10.0.0.2/24"},
+		"each network has its choice":  {previous: "10.0.1.9/24 10.0.0.9/24", current: "10.0.0.9/24 10.0.1.9/24", want: "10.0.1.9/24 10.0.0.9/24"},
+		"the chosen address is gone":   {previous: "10.0.0.9/24 10.0.0.8/24", current: "10.0.0.2/24 10.0.0.8/24", want: "10.0.0.2/24 10.0.0.8/24"},
+		"a floating address stays":     {previous: "10.0.0.9/24 10.0.0.8/32", current: "10.0.0.2/24 10.0.0.8/32", want: "10.0.0.2/24 10.0.0.8/32"},
+		"a single address elsewhere":   {previous: "10.0.0.9/24 10.0.1.8/32", current: "10.0.0.2/24 10.0.1.8/32", want: "10.0.1.8/32 10.0.0.2/24"},
+		"a network inside another one": {previous: "10.0.0.9/16 10.0.1.8/24", current: "10.0.0.2/16 10.0.1.8/24", want: "10.0.1.8/24 10.0.0.2/16"},
+	} {
+		if got := KeepChoices(prefixList(tc.current), prefixList(tc.previous)); !slices.Equal(got, prefixList(tc.want)) {
+			t.Errorf("%s: the order is %v, want %s", name, got, tc.want)
+		}
+	}
+}
+
+func TestRouteToANode(t *testing.T) {
+	addr := netip.MustParseAddr
+	primary, secondary, routed, v6 := addr("10.0.0.9"), addr("10.0.1.9"), addr("10.0.9.9"), addr("2001:db8::9")
+	primaryVIP, secondaryVIP := addr("10.0.0.200"), addr("10.0.1.200")
+	type addrs = []netip.Addr
+	for name, tc := range map[string]struct {
+		vip  netip.Addr
+		node Node
+		want Route
+	}{
+		"the primary network":  {primaryVIP, Node{Addresses: addrs{v6, secondary, primary}}, Route{Addr: primary, Delivery: netstate.DeliveryAddress(primary)}},
+		"the network of a VIP": {secondaryVIP, Node{Addresses: addrs{primary, secondary}}, Route{Addr: secondary, Delivery: netstate.SecondaryDeliveryAddress(secondary)}},
+		"not on that network":  {secondaryVIP, Node{Addresses: addrs{primary}}, Route{Addr: primary, Delivery: netstate.DeliveryAddress(primary)}},
+		"the VIP's old owner":  {primaryVIP, Node{Addresses: addrs{primaryVIP, primary}}, Route{Addr: primary, Delivery: netstate.DeliveryAddress(primary)}},
+		"behind a router":      {primaryVIP, Node{Addresses: addrs{v6, routed}, Internal: addrs{v6, routed}}, Route{Addr: routed, Tunneled: true}},
+		"a foreign InternalIP": {primaryVIP, Node{Addresses: addrs{routed}, Internal: addrs{primary}}, Route{Tunneled: true}},
+	} {
+		pool := Topology{VIP: tc.vip, Primary: prefixList("10.0.0.0/24 2001:db8::/64"), Secondary: prefixList("10.0.1.0/24")}
+		if got := pool.RouteTo(tc.node); got != tc.want {
+			t.Errorf("%s: the route is %+v, want %+v", name, got, tc.want)
+		}
+		if agent := pool.NeedsTunnel(tc.node.Addresses); agent != tc.want.Tunneled {
+			t.Errorf("%s: the agent opens a tunnel: %t, but directors use one: %t", name, agent, tc.want.Tunneled)
+		}
+		if !tc.want.Tunneled && !slices.Contains(pool.Deliveries(tc.node), tc.want.Delivery) {
+			t.Errorf("%s: %s is not among the node's destinations %v", name, tc.want.Delivery, pool.Deliveries(tc.node))
+		}
+	}
+}
