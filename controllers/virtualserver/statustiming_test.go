@@ -1,0 +1,103 @@
+package virtualserver
+
+import (
+	"context"
+	"net/netip"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/events"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/snapshot/snapshottest"
+	"github.com/lvs-operator/lvs-operator/internal/conditions"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
+)
+
+// workingDirector is an activeDirector whose plan and outcome a test can change.
+type workingDirector struct {
+	activeDirector
+	address   conditions.Address
+	unplanned bool
+}
+
+func (d *workingDirector) Address(netip.Addr) conditions.Address { return d.address }
+func (d *workingDirector) Plan(netip.Addr) (plan.Desired, bool)  { return d.desired, !d.unplanned }
+
+// A status that is written too early makes every edit look like an outage, and one that never comes hides a failure.
+func TestWhenAStatusIsWritten(t *testing.T) {
+	const never = time.Minute
+	unprogrammed := func(d *workingDirector) { d.address.Programmed = false }
+	for name, tc := range map[string]struct {
+		pool   string
+		first  bool
+		change func(*workingDirector)
+		want   time.Duration
+	}{
+		"a first status":              {first: true, change: func(*workingDirector) {}},
+		"a first status that is late": {first: true, change: unprogrammed, want: firstStatusTimeout},
+		"a programmed edit":           {change: func(*workingDirector) {}},
+		"an edit in progress":         {change: unprogrammed, want: never},
+		"a plan that has not arrived": {change: func(d *workingDirector) { d.unplanned = true }, want: never},
+		"other ports":                 {change: func(d *workingDirector) { d.desired.State.Guard = nil }, want: never},
+		"other addresses":             {change: func(d *workingDirector) { d.desired.State.Addresses = nil }, want: never},
+		"other services":              {change: func(d *workingDirector) { d.desired.State.Services = nil }, want: never},
+		"other servers":               {change: func(d *workingDirector) { d.desired.State.Destinations = nil }, want: never},
+		"a failed edit": {change: func(d *workingDirector) {
+			d.address = conditions.Address{Failure: conditions.Failure{Reason: v1alpha1.ReasonKernelError}}
+		}},
+		"a pool that does not exist": {pool: "missing", first: true, change: unprogrammed},
+	} {
+		vs := snapshottest.Server("web", webVIP)
+		if tc.pool != "" {
+			vs.Spec.DirectorPoolName = tc.pool
+		}
+		if !tc.first {
+			vs.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionAccepted, Status: metav1.ConditionFalse}}
+		}
+		c, planning := newClient(t, snapshottest.Cluster(vs)...), &fakeProgrammer{site: siteOfDefault()}
+		shared := readShared(t, c, 0)
+		if _, err := (&Planner{Director: planning, Shared: shared}).Reconcile(t.Context(), allKeys); err != nil {
+			t.Fatal(err)
+		}
+		desired := planning.programs[netstate.Key{Addr: netip.MustParseAddr(webVIP)}]
+		director := &workingDirector{
+			activeDirector: activeDirector{term: 1, desired: desired}, address: conditions.Address{Programmed: true, State: desired.State, Director: "lb-1"},
+		}
+		tc.change(director)
+		if got := timeUntilWrite(t, c, &Reporter{Director: director, Shared: shared}, vs, never); got != tc.want {
+			t.Errorf("%s is written after %s, want %s", name, got, tc.want)
+		}
+	}
+}
+
+// timeUntilWrite reconciles whenever the Reporter requests it, and at least every second, until it writes or limit has passed.
+func timeUntilWrite(t *testing.T, c client.WithWatch, r *Reporter, vs *v1alpha1.VirtualServer, limit time.Duration) (elapsed time.Duration) {
+	t.Helper()
+	start, written := time.Now(), false
+	r.Events, r.Now = events.NewFakeRecorder(16), func() time.Time { return start.Add(elapsed) }
+	r.Client = interceptor.NewClient(c, interceptor.Funcs{
+		SubResourcePatch: func(context.Context, client.Client, string, client.Object, client.Patch, ...client.SubResourcePatchOption) error {
+			written = true
+			return nil
+		},
+	})
+	for elapsed < limit {
+		result, err := r.Reconcile(t.Context(), reconcile.Request{NamespacedName: client.ObjectKeyFromObject(vs)})
+		switch {
+		case err != nil:
+			t.Fatal(err)
+		case written:
+			return elapsed.Round(time.Millisecond)
+		case result.RequeueAfter == 0:
+			return limit
+		}
+		elapsed += min(result.RequeueAfter, time.Second)
+	}
+	return limit
+}
