@@ -217,3 +217,12 @@ func TestFlowCacheKnowsWhichUDPPodsAreInService(t *testing.T) {
 		t.Errorf("pods = %s, want %s", got, want)
 	}
 }
+
+// An agent that never becomes ready stops the rollout of its DaemonSet.
+func TestAgentIsReadyOnceItHasADesiredState(t *testing.T) {
+	f, ready := newFixture(t), false
+	f.controller.OnSynced = func() { ready = len(f.agent.history) > 0 }
+	if f.reconcileAfter(0); !ready {
+		t.Error("the agent is not ready after its first reconciles")
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
@@ -93,5 +95,38 @@ func TestServiceAuditRepairsADeletedServerAtOnce(t *testing.T) {
 		b.AuditServices()
 		synctest.Wait()
 		expect(t, b.fake, plantest.Plan(vip1, rs1).State)
+	})
+}
+
+// repairCount is a Listener that counts repairs.
+type repairCount struct {
+	healthyServers
+	count atomic.Int32
+}
+
+func (r *repairCount) Repaired(string) { r.count.Add(1) }
+
+// The event is the only sign that another program keeps changing the kernel, so the worker's own changes must cause none.
+func TestOnlyTheChangesOfOtherProgramsAreReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, repairs := newHarness(t, kerneltest.NewFake()), &repairCount{}
+		b.reconciler.listener = repairs
+		b.run(t)
+		for _, step := range []struct {
+			name string
+			do   func()
+			want int32
+		}{
+			{name: "a new VIP", do: func() { b.Program(plantest.Plan(vip1, rs1)) }},
+			{name: "an edit", do: func() { b.Program(checked(plan.Policy{Quorum: 1, Scale: 1}, rs1, rs2)) }},
+			{name: "a health result", do: func() { b.setHealth(rs2, health.Up); b.HealthChanged(vip1) }},
+			{name: "a deleted server", do: func() { b.fake.Mutate(func(s netstate.State) { clear(s.Destinations) }) }, want: 1},
+		} {
+			step.do()
+			advance(2 * AuditInterval)
+			if got := repairs.count.Swap(0); got != step.want {
+				t.Errorf("%s: %d repairs were reported, want %d", step.name, got, step.want)
+			}
+		}
 	})
 }

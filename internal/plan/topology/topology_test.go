@@ -61,3 +61,28 @@ func TestRouteToANode(t *testing.T) {
 		}
 	}
 }
+
+// Directors sync connections by their destinations, so every rack must use the same one for a node.
+func TestAllRacksUseOneDestinationForANode(t *testing.T) {
+	addr := netip.MustParseAddr("10.0.0.9")
+	node, delivery := Node{Addresses: []netip.Addr{addr}, Internal: []netip.Addr{addr}}, netstate.SecondaryDeliveryAddress(addr)
+	for name, tc := range map[string]struct {
+		racks, own string
+		tunneled   bool
+	}{
+		"the node's rack":          {racks: "10.0.0.0/24 10.0.1.0/24", own: "10.0.0.2/24"},
+		"another rack":             {racks: "10.0.0.0/24 10.0.1.0/24", own: "10.0.1.2/24", tunneled: true},
+		"a rack without directors": {racks: "10.0.1.0/24", own: "10.0.1.2/24", tunneled: true},
+	} {
+		pool := Topology{
+			VIP: netip.MustParseAddr("203.0.113.1"), Racks: true, Primary: prefixList(tc.racks),
+			Connected: netstate.Networks{{Link: "eth0", Address: netip.MustParsePrefix(tc.own)}},
+		}
+		if got, want := pool.RouteTo(node), (Route{Addr: addr, Delivery: delivery, Tunneled: tc.tunneled}); got != want {
+			t.Errorf("%s: the route is %+v, want %+v", name, got, want)
+		}
+		if got := pool.Deliveries(node); !slices.Equal(got, []netip.Addr{delivery}) || !pool.NeedsTunnel(node.Addresses) || pool.BesideAll(addr) {
+			t.Errorf("%s: the node has the destinations %v, and must accept tunnels", name, got)
+		}
+	}
+}

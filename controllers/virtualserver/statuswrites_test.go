@@ -76,6 +76,32 @@ func TestWhenAStatusIsWritten(t *testing.T) {
 	}
 }
 
+// Exactly one pool must report on a VirtualServer whose pool does not exist, or its owner would see no status.
+func TestWhichPoolReportsOnAVirtualServer(t *testing.T) {
+	for name, tc := range map[string]struct {
+		existing   []string
+		own, named string
+		want       bool
+	}{
+		"its own pool":                      {existing: []string{"a", "b"}, own: "b", named: "b", want: true},
+		"another pool":                      {existing: []string{"a", "b"}, own: "a", named: "b"},
+		"the first pool, for a missing one": {existing: []string{"a", "b"}, own: "a", named: "missing", want: true},
+		"a later pool, for a missing one":   {existing: []string{"a", "b"}, own: "b", named: "missing"},
+		"the last pool has been deleted":    {own: "a", named: "missing", want: true},
+		"a director without a pool":         {named: "missing"},
+	} {
+		var pools []client.Object
+		for _, pool := range tc.existing {
+			pools = append(pools, &v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: pool}})
+		}
+		r := &Reporter{Shared: readShared(t, newClient(t, pools...), 0)}
+		r.Shared.plans.setSite(Site{Pool: tc.own})
+		if got := r.responsibleFor(&v1alpha1.VirtualServer{Spec: v1alpha1.VirtualServerSpec{DirectorPoolName: tc.named}}); got != tc.want {
+			t.Errorf("%s: responsibleFor = %t, want %t", name, got, tc.want)
+		}
+	}
+}
+
 // timeUntilWrite reconciles whenever the Reporter requests it, and at least every second, until it writes or limit has passed.
 func timeUntilWrite(t *testing.T, c client.WithWatch, r *Reporter, vs *v1alpha1.VirtualServer, limit time.Duration) (elapsed time.Duration) {
 	t.Helper()
