@@ -97,6 +97,9 @@ func TestMissingModuleCostsOnlyTheServicesThatNeedIt(t *testing.T) {
 			if diff := cmp.Diff(tc.want, b.exposure()); diff != "" {
 				t.Errorf("without %s (-want +got):\n%s", name, diff)
 			}
+			if guard := b.fake.State().Guard; slices.Contains(tc.missing, GuardModule) && len(guard) > 0 {
+				t.Errorf("without %s, the worker has requested the entries %v", name, guard)
+			}
 			b.SetMissingModules(nil)
 			synctest.Wait()
 			if diff := cmp.Diff(bothPorts, b.exposure()); diff != "" {
@@ -221,5 +224,37 @@ func TestKernelAnswersOnTheInterfaceOfTheVIP(t *testing.T) {
 				t.Errorf("%s: the kernel answers on %v, want %v", name, got, tc.want)
 			}
 		})
+	}
+}
+
+// The kernel applies each batch even if a part of it fails, so clients must not gain access in the batch that restricts it.
+func TestSourceRangesArePutInPlaceBeforeAnyOpening(t *testing.T) {
+	change := func(verb netstate.Verb, entry netstate.GuardKey) netstate.Op {
+		return netstate.GuardChange{Verb: verb, Entry: entry}
+	}
+	otherPort, portRange := opensWeb, opensWeb
+	otherPort.Port, portRange.EndPort = 8080, 90
+	refuse, open := change(netstate.Add, refusesWeb), change(netstate.Add, opensWeb)
+	closeRange, closeOther := change(netstate.Del, portRange), change(netstate.Del, otherPort)
+	openRange := change(netstate.Add, portRange)
+	type batch = []netstate.Op
+	for name, tc := range map[string]struct {
+		batch batch
+		// first is the part that gets an earlier batch, if any.
+		first batch
+	}{
+		"the same port":                {batch: batch{open, closeOther, refuse}, first: batch{refuse}},
+		"a port range that opens":      {batch: batch{openRange, refuse}, first: batch{refuse}},
+		"a port range that is removed": {batch: batch{closeRange, open, refuse}, first: batch{closeRange, refuse}},
+		"another port":                 {batch: batch{change(netstate.Add, otherPort), refuse}},
+		"a port that closes":           {batch: batch{change(netstate.Del, opensWeb), refuse}},
+	} {
+		want := []batch{tc.batch}
+		if tc.first != nil {
+			want = []batch{tc.first, slices.DeleteFunc(slices.Clone(tc.batch), func(op netstate.Op) bool { return slices.Contains(tc.first, op) })}
+		}
+		if got := refusalsFirst([]batch{tc.batch}); !slices.EqualFunc(got, want, slices.Equal) {
+			t.Errorf("%s: the batches are %v, want %v", name, got, want)
+		}
 	}
 }

@@ -39,8 +39,38 @@ func TestWhatDisarmsAFormerLeader(t *testing.T) {
 			tc.change(view)
 		}
 		if got := poolStateOf(view, set, "eth0").decide(tc.role, 0); got != tc.want {
-			names := map[action]string{keep: "keep", arm: "arm", disarm: "disarm"}
-			t.Errorf("%s: the action is %s, want %s", name, names[got], names[tc.want])
+			t.Errorf("%s: the action is %s, want %s", name, actionNames[got], actionNames[tc.want])
 		}
 	}
 }
+
+// These rules answer every request, so they must never be set while another director could be active.
+func TestWhenTheKernelAnswersForALoneDirector(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(*state.View, *peers.Set)
+		role   role
+		want   action
+	}{
+		"a lone leader":                  {role: active, change: func(*state.View, *peers.Set) {}, want: arm},
+		"its peers are unknown":          {role: active, change: func(_ *state.View, s *peers.Set) { s.Known = false }, want: keep},
+		"it does not lead yet":           {role: active, change: func(v *state.View, _ *peers.Set) { v.Groups[0].Leader = false }, want: keep},
+		"its node is unprepared":         {role: active, change: func(v *state.View, _ *peers.Set) { v.Host.Err = state.ErrPending }, want: keep},
+		"its link is missing":            {role: active, change: func(v *state.View, _ *peers.Set) { v.Links = nil }, want: keep},
+		"a peer appears":                 {role: active, change: func(_ *state.View, s *peers.Set) { s.List = []peers.Peer{{Node: "lb-2", Live: true}} }, want: disarm},
+		"another director has the Lease": {role: standby, change: func(v *state.View, _ *peers.Set) { v.Groups[0].Decision.Reason = election.HeldByOther }, want: disarm},
+		"a VIP that it holds":            {role: standby, change: func(*state.View, *peers.Set) {}, want: keep},
+		"a VIP that no plan has":         {role: unknown, change: func(*state.View, *peers.Set) {}, want: disarm},
+		"the same, before all plans":     {role: unknown, change: func(v *state.View, _ *peers.Set) { v.Candidacy.Candidate = false }, want: keep},
+		"the same, before the election":  {role: unknown, change: func(v *state.View, _ *peers.Set) { v.Groups[0].Leader = false }, want: keep},
+	} {
+		set := peers.Set{Known: true}
+		view := statetest.NewEnv(1, &set).View()
+		view.Groups[0].Leader, view.Candidacy.Candidate = true, true
+		tc.change(view, &set)
+		if got := poolStateOf(view, set, "eth0").decideLone(tc.role, 0); got != tc.want {
+			t.Errorf("%s: the action is %s, want %s", name, actionNames[got], actionNames[tc.want])
+		}
+	}
+}
+
+var actionNames = map[action]string{keep: "keep", arm: "arm", disarm: "disarm"}
