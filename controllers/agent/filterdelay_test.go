@@ -89,3 +89,26 @@ func TestSlowFirewallIsReadOnceAndReported(t *testing.T) {
 		}
 	})
 }
+
+// quickFirewall takes half of the time for which a reconcile waits.
+type quickFirewall struct{ *fakeReplies }
+
+func (q quickFirewall) Filters(ctx context.Context, arrivals []Arrival) ([]telemetry.Filter, error) {
+	time.Sleep(maxReadWait / 2)
+	return q.fakeReplies.Filters(ctx, arrivals)
+}
+
+// The VirtualServer would otherwise be reported as working for a moment, although the node drops its traffic.
+func TestQuickFirewallIsReportedTogetherWithThePod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := tunneledFixture(t)
+		f.controller.Forwarder.Replies = quickFirewall{&fakeReplies{filters: map[string]string{netstate.TunnelLink6: "IPv6_rpfilter"}}}
+		if _, err := f.controller.Reconcile(t.Context(), request); err != nil {
+			t.Fatal(err)
+		}
+		if status := f.node().Status; len(status.HandedOnPods) != 1 || len(status.ReversePathFilters) != 1 {
+			t.Errorf("the first status has the pods %v and the filters %+v, want one of each", status.HandedOnPods, status.ReversePathFilters)
+		}
+		time.Sleep(maxReadWait)
+	})
+}

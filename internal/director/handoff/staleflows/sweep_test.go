@@ -108,3 +108,20 @@ func TestSweepKeepsWithinTheRateOfTheDaemon(t *testing.T) {
 		}
 	})
 }
+
+// A new process finds connections to a server that still awaits its health check, and takes over before any answer.
+func TestSweptEntriesOutlastAnEarlyTakeover(t *testing.T) {
+	pair(t, func(_ *testing.T, active, standby *director) {
+		_ = standby.stop()
+		standby.Program(wire.State(t, vip, a))
+		active.syncs(toB(1))
+		_ = active.stop()
+		standby.start()
+		time.Sleep(time.Second)
+		takeOver(active, standby)
+		time.Sleep(gracePeriod / 2)
+		standby.want("during the grace period", "1 TCP "+b)
+		time.Sleep(gracePeriod)
+		standby.want("after it")
+	})
+}
