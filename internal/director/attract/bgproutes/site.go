@@ -91,7 +91,7 @@ func (s site) neighbor(peer bgp.Peer) (n bgp.Neighbor, problem string) {
 		Peer: peer, Source: state.Source(s.all, peer.SourceNetwork.Contains), Password: string(s.passwords[peer.PasswordKey]),
 		MultihopBFD: peer.Hops > 1 || !contains(s.all, peer.Address),
 	}
-	if peer.Address.IsValid() && !peer.SourceNetwork.IsValid() {
+	if !peer.SourceNetwork.IsValid() {
 		// Without a source, GoBGP starts BFD after BGP, whereas some routers wait for BFD.
 		n.Source = s.sourceTo(peer.Address)
 	}
