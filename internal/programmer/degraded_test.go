@@ -258,3 +258,19 @@ func TestSourceRangesArePutInPlaceBeforeAnyOpening(t *testing.T) {
 		}
 	}
 }
+
+// The kernel of a blocked worker may hang in each request, which would delay the VIPs that must be closed.
+func TestBlockedWorkerReadsOnlyVIPsWithSourceRanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newHarness(t, kerneltest.NewFake())
+		b.SetMissingModules(nil)
+		b.Block(errBroken)
+		b.run(t)
+		b.Program(withEntries(refusesWeb))
+		b.Program(plantest.Plan(vip2, rs1))
+		synctest.Wait()
+		if calls := b.faulty.Calls(); len(calls) != 1 || calls[0].Key != vip1 {
+			t.Errorf("calls = %+v, want one read of %s", calls, vip1)
+		}
+	})
+}
