@@ -226,3 +226,24 @@ func TestAgentIsReadyOnceItHasADesiredState(t *testing.T) {
 		t.Error("the agent is not ready after its first reconciles")
 	}
 }
+
+// Such a plugin loses the replies of pods, but not those of the node itself.
+func TestNodeStaysARealServerDespiteItsNetworkPlugin(t *testing.T) {
+	f, node := fakeForwarder(nil, time.Now), plan.NodeServer("node-a", nil, nil, nil)
+	f.monitors.cilium.problem, f.last.applied = "BPF host routing", nodeplan.New()
+	add := func(name, pod string, uid types.UID) types.NamespacedName {
+		vs, key := types.NamespacedName{Namespace: "shop", Name: name}, netstate.DestinationKey{Port: uint16(len(f.last.applied.Endpoints))}
+		f.last.applied.Endpoints[key] = nodeplan.Endpoint{VirtualServer: vs, Pod: pod}
+		f.last.applied.VirtualServers[vs], f.last.applied.Pods[uid] = struct{}{}, struct{}{}
+		return vs
+	}
+	add("pods", "web", "uid-web")
+	add("ingress", node.Name.Name, node.UID)
+	add("api", node.Name.Name, node.UID)
+	delete(f.last.applied.VirtualServers, add("without-tunnel", node.Name.Name, node.UID))
+	outcome := f.outcome()
+	want := [][]string{{"shop/api", "shop/ingress"}, {string(node.UID)}}
+	if diff := cmp.Diff(want, [][]string{outcome.ForwardedVirtualServers, outcome.ForwardedPods}); diff != "" {
+		t.Errorf("forwarded VirtualServers and pods (-want +got):\n%s", diff)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -273,4 +274,14 @@ func TestBlockedWorkerReadsOnlyVIPsWithSourceRanges(t *testing.T) {
 			t.Errorf("calls = %+v, want one read of %s", calls, vip1)
 		}
 	})
+}
+
+func TestErrorOfTheWholeVIPIsReportedOnceBesideAClosedPort(t *testing.T) {
+	closed := withheld{plantest.Web(vip1): notEnforced(errBroken)}
+	for _, cause := range []error{errBroken, errors.ErrUnsupported} {
+		got := closed.reportIn(Outcome{Err: cause})
+		if !errors.Is(got.Err, ErrSourceRangesNotEnforced) || strings.Count(got.Err.Error(), cause.Error()) != 1 || len(got.ServiceErrors) > 0 {
+			t.Errorf("after %q, the outcome has the error %q and %d failed services", cause, got.Err, len(got.ServiceErrors))
+		}
+	}
 }

@@ -182,3 +182,28 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestAddressesWithinANetwork(t *testing.T) {
+	r, err := Parse("192.0.2.126-192.0.2.129")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for network, want := range map[string]string{
+		"192.0.2.9/24":    "192.0.2.126 192.0.2.127 192.0.2.128 192.0.2.129",
+		"192.0.2.0/25":    "192.0.2.126 192.0.2.127",
+		"192.0.2.128/25":  "192.0.2.128 192.0.2.129",
+		"198.51.100.0/24": "",
+		"::/0":            "",
+	} {
+		var got []string
+		part, found := r.Within(netip.MustParsePrefix(network))
+		if found {
+			for addr := range part.All() {
+				got = append(got, addr.String())
+			}
+		}
+		if strings.Join(got, " ") != want || found != (want != "") {
+			t.Errorf("the addresses in %s are %v, want %q", network, got, want)
+		}
+	}
+}
