@@ -84,7 +84,7 @@ func ParseAddr(s string) (netip.Addr, error) {
 
 // Contains reports whether addr is in the range. An address of the other family never is.
 func (r Range) Contains(addr netip.Addr) bool {
-	return r.first.IsValid() && addr.IsValid() && addr.Zone() == "" &&
+	return addr.IsValid() && addr.Zone() == "" &&
 		addr.BitLen() == r.first.BitLen() &&
 		r.first.Compare(addr) <= 0 && addr.Compare(r.last) <= 0
 }
