@@ -33,7 +33,7 @@ func TestRejectedEvents(t *testing.T) {
 		return err
 	}
 	var log strings.Builder
-	Start(&log, slog.LevelInfo)
+	Start(&log, slog.LevelInfo, Text)
 	for name, tc := range map[string]struct {
 		err    error
 		logged bool
