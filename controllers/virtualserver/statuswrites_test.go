@@ -127,3 +127,13 @@ func timeUntilWrite(t *testing.T, c client.WithWatch, r *Reporter, vs *v1alpha1.
 	}
 	return limit
 }
+
+// The record would use memory for good, and delay the first status of a new VirtualServer with that name.
+func TestDeletedVirtualServerIsForgotten(t *testing.T) {
+	name := client.ObjectKeyFromObject(snapshottest.Server("web"))
+	r := &Reporter{Director: &activeDirector{term: 1}, Shared: readShared(t, newClient(t, snapshottest.Cluster()...), 0), Now: time.Now}
+	r.setState(name, writeState{written: time.Now()})
+	if _, err := r.Reconcile(t.Context(), reconcile.Request{NamespacedName: name}); err != nil || len(r.states) > 0 {
+		t.Errorf("Reconcile returns %v, and leaves the records %v", err, r.states)
+	}
+}

@@ -130,3 +130,18 @@ func TestOnlyTheChangesOfOtherProgramsAreReported(t *testing.T) {
 		}
 	})
 }
+
+// The kernel drops the packets of the server's connections until it has the destination.
+func TestResumedDrainStartsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newHarness(t, kerneltest.NewFake())
+		b.run(t)
+		b.Program(plantest.Plan(vip1, rs1))
+		synctest.Wait()
+		b.ResumeDrain(plantest.Web(vip1), rs2, time.Now().Add(defaultDrain))
+		synctest.Wait()
+		if _, present := b.fake.State().Destinations[plantest.Destination(vip1, rs2)]; !present {
+			t.Error("the draining server is not in the kernel")
+		}
+	})
+}

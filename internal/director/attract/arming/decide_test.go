@@ -2,7 +2,9 @@ package arming
 
 import (
 	"errors"
+	"net/netip"
 	"testing"
+	"testing/synctest"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
@@ -74,3 +76,14 @@ func TestWhenTheKernelAnswersForALoneDirector(t *testing.T) {
 }
 
 var actionNames = map[action]string{keep: "keep", arm: "arm", disarm: "disarm"}
+
+// The lone answers have no lifetime, so they can outlast the VIP's arming.
+func TestNewProcessEndsTheLoneAnswersOfItsPredecessorForAPeer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fixture{loneVIPs: []netip.Addr{vip}, peers: peers.Set{List: []peers.Peer{{Node: "lb-2", Live: true}}}}
+		f.start(t, state.Group{})
+		if lone, _ := f.Lone("eth0"); len(lone) > 0 {
+			t.Errorf("the kernel still answers every request for %v", lone)
+		}
+	})
+}
