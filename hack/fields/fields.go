@@ -101,24 +101,24 @@ func fill(v reflect.Value, path string, changed func(path string) bool) {
 		v.Set(reflect.ValueOf(example).Convert(v.Type()))
 		return
 	}
-	switch kind := v.Kind(); {
-	case kind == reflect.Struct:
+	switch v.Kind() {
+	case reflect.Struct:
 		for field, content := range v.Fields() {
 			fill(content, strings.TrimPrefix(path+"."+field.Name, "."), changed)
 		}
-	case kind == reflect.Pointer:
+	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		fill(v.Elem(), path, changed)
-	case kind == reflect.Map:
+	case reflect.Map:
 		key, element := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
 		fill(key, path, func(string) bool { return changed(path) })
 		fill(element, path, changed)
 		v.Set(reflect.MakeMap(v.Type()))
 		v.SetMapIndex(key, element)
-	case kind == reflect.Slice:
+	case reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		fill(v.Index(0), path, changed)
-	case kind == reflect.Array:
+	case reflect.Array:
 		for i := range v.Len() {
 			fill(v.Index(i), path, changed)
 		}

@@ -162,10 +162,11 @@ func (s *surroundings) PlansChanged() { s.locked(func() { s.events.PlansChanged 
 func (*surroundings) ListDesired(context.Context) (map[netstate.Key]struct{}, error) { return nil, nil }
 func (*surroundings) PeerStatuses(plan.Desired) (none programmer.PeerStatuses)       { return none }
 func (*surroundings) Ping(context.Context, netip.Addr) (replied, sent bool)          { return true, true }
-func (*surroundings) LinkOf(netip.Addr) (string, error)                              { return "eth0", nil }
-func (s *surroundings) Network(string) arppolicy.Network                             { return s }
-func (*surroundings) Repaired(string)                                                {}
-func (*surroundings) NodeOf(ethernet.MAC) string                                     { return "" }
-func (*surroundings) OwnAddresses() []netip.Addr                                     { return nil }
-func (*surroundings) PollHandshakes() bool                                           { return false }
-func (*surroundings) PodRuns(plan.PodAddress) bool                                   { return true }
+
+func (*surroundings) LinkOf(netip.Addr) (string, error)  { return "eth0", nil }
+func (s *surroundings) Network(string) arppolicy.Network { return s }
+func (*surroundings) Repaired(string)                    {}
+func (*surroundings) NodeOf(ethernet.MAC) string         { return "" }
+func (*surroundings) OwnAddresses() []netip.Addr         { return nil }
+func (*surroundings) PollHandshakes() bool               { return false }
+func (*surroundings) PodRuns(plan.PodAddress) bool       { return true }
