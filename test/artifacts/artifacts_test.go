@@ -113,7 +113,8 @@ func TestGoInstall(t *testing.T) {
 	wantAll(t, sh(t, copySource+`git init -q; git add -A; git -c user.name=test -c user.email=test@example.com commit -qm test
 		module=$(go list -m) commit=$(git rev-parse HEAD)
 		export GOPRIVATE=$module GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=url.file://$PWD.insteadOf GIT_CONFIG_VALUE_0=https://$module
-		cd ..; GOBIN=$PWD go install "$module/cmd/kubectl-lvs@$commit"; ./kubectl-lvs --version`), "kubectl-lvs ", "+dev (go")
+		cd ..; GOBIN=$PWD go install "$module/cmd/kubectl-lvs@$commit"
+		./kubectl-lvs --version | sed "s/${commit:0:7}/COMMIT/"`), "kubectl-lvs ", "+COMMIT (go")
 }
 
 func TestHostPackages(t *testing.T) {
