@@ -71,6 +71,10 @@ func TestFailedRequestsOfSyncDaemons(t *testing.T) {
 		syncOn := func(link string) func() error {
 			return func() error {
 				_, err := c.Syncer.SyncConnections(t.Context(), ipvs.Sync{SyncDaemon: ipvs.SyncDaemon{Interface: link, ID: 1}})
+				if link != "" {
+					// Stopping a daemon whose thread has not run yet yields EINTR, for which netlink sends no reply.
+					time.Sleep(100 * time.Millisecond)
+				}
 				return err
 			}
 		}

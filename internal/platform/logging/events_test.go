@@ -33,7 +33,8 @@ func TestRejectedEvents(t *testing.T) {
 		return err
 	}
 	var log strings.Builder
-	Start(&log, slog.LevelInfo, Text)
+	klog.SetLogger(forLibraries(slog.New(slog.NewTextHandler(&log, nil))))
+	defer klog.ClearLogger()
 	for name, tc := range map[string]struct {
 		err    error
 		logged bool

@@ -16,9 +16,14 @@ import (
 func Start(out io.Writer, level slog.Level, format Format) *slog.Logger {
 	log := format.Logger(out, level)
 	slog.SetDefault(log)
-	libraries := logr.FromSlogHandler(withoutLateEvents{WithoutRepeats(log.Handler())})
+	libraries := forLibraries(log)
 	ctrllog.SetLogger(libraries)
 	klog.SetLogger(libraries)
 	log.Info("Starting", "version", version.Get())
 	return log
+}
+
+// forLibraries returns a logger without the lines that libraries repeat, or that report no fault.
+func forLibraries(log *slog.Logger) logr.Logger {
+	return logr.FromSlogHandler(withoutLateEvents{WithoutRepeats(log.Handler())})
 }
