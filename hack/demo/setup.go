@@ -90,7 +90,7 @@ func introduce(ctx context.Context, tools *toolchain.Toolchain, out io.Writer) e
 	}
 	fmt.Fprint(out, introduction)
 	if compiles {
-		fmt.Fprintf(out, "The first run builds the API server from source, which takes about 10 minutes on 2 cores. This machine has %d.\n", runtime.NumCPU())
+		fmt.Fprintf(out, "The first run builds the API server from source, which takes 3 to 10 minutes on 2 cores. This machine has %d.\n", runtime.NumCPU())
 		fmt.Fprintln(out, "To skip that, install micromamba, or set KUBEBUILDER_ASSETS to a directory with etcd, kube-apiserver and kubectl.")
 	}
 	return nil
