@@ -102,6 +102,8 @@ func TestSmallerMTUReachesOpenFlows(t *testing.T) {
 		s.must(s.pod.Links().LinkSetMTU(s.pod.Link("eth0"), 1300))
 		for began := time.Now(); time.Since(began) < 5*time.Second; {
 			if _, err := conn.TryFor(large, 100*time.Millisecond); errors.Is(err, unix.EMSGSIZE) {
+				// The cache's state for a flow lasts a second, and may be that of the rejected packet.
+				time.Sleep(1100 * time.Millisecond)
 				s.wantNoLoss(conn)
 				return
 			}
