@@ -111,7 +111,8 @@ func (e *evidence) seenByStandby() finding {
 		return found(Unknown, "ARP or NDP requests get no reply, but the DirectorPool may announce this range only by BGP")
 	case len(blind) > 0:
 		return failure(CauseNotResolved, "%s should announce the VIP, but ARP or NDP requests from %s get no reply", e.active, strings.Join(blind, ", ")).
-			fix(sectionToDirector, "Allow the VIP in the port security of the switch or hypervisor. Until then, try another director",
+			fix(sectionToDirector, "Check the cable and the VLAN of that director's status.interface, "+
+				"and allow the VIP in the port security of the switch or hypervisor. Until then, try another director",
 				"kubectl lvs handover %s", e.active)
 	case e.port.Announced:
 		return untested(OK, "%s announces the VIP; no standby could confirm that", e.active)

@@ -177,11 +177,11 @@ func (e *evidence) brokenHop(h *hop) (finding, bool) {
 	case h.dropped():
 		// The command is no firewall rule, because that could precede and disable Calico's policies.
 		return failure(CauseDroppedOnNode, "%s translates packets for its pods, but a firewall or a NetworkPolicy keeps them from the pods", h.name).
-			fix(sectionNode, "Admit clients in the network policies, or let the firewall of "+h.name+" forward to pods",
+			fix(sectionNode, "Admit the clients' own addresses in the network policies, or let the firewall of "+h.name+" forward to pods",
 				"kubectl -n %s describe networkpolicies", e.vs.Namespace), true
 	default:
 		return failure(CauseNotForwarded, "%s does not forward a connection to the VIP to its %s", h.name, backends(e.vs)).
-			fix(sectionNode, "Restart the agent, which rewrites its rules",
+			fix(sectionNode, "Look for a rule on "+h.name+" that drops the packets before DNAT. If there is none, restart the agent, which rewrites its rules",
 				"kubectl -n %s delete pod -l app.kubernetes.io/component=realserver --field-selector spec.nodeName=%s", e.state.Operator, h.name), true
 	}
 }

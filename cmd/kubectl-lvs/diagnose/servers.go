@@ -185,7 +185,8 @@ func (e *evidence) brokenServer(server *telemetry.Server, p telemetry.ServerProb
 	drain := func(f finding, remedy string) (finding, bool) { return e.drain(server, f, remedy), true }
 	switch hasVIP := p.OtherPort == telemetry.Refused || p.OtherPort == telemetry.Accepted; {
 	case p.Absent:
-		return drain(failure(CauseServerUnreachable, "%s gets connections, but does not answer ARP or NDP", name), "Start the server, and add a health check")
+		return drain(failure(CauseServerUnreachable, "%s gets connections, but does not answer ARP or NDP", name),
+			"Start the server or correct its address, and add a health check")
 	case p.VIP == telemetry.Accepted:
 		return finding{}, false
 	case p.VIP == telemetry.RoutedBack, p.OtherPort == telemetry.RoutedBack:
@@ -196,7 +197,8 @@ func (e *evidence) brokenServer(server *telemetry.Server, p telemetry.ServerProb
 	case p.VIP == telemetry.Refused, p.VIP == "" && p.Direct == telemetry.Refused:
 		return drain(failure(CauseNotListening, "%s refuses connections to port %d", name, e.target.Port), startApplication(e.target.VIP))
 	case p.VIP == telemetry.Silent && hasVIP, p.VIP == telemetry.Silent && p.Direct == telemetry.Silent:
-		return drain(failure(CauseDroppedOnServer, "%s is up, but does not reply on port %d", name, e.target.Port), "Open the port in the server's firewall")
+		return drain(failure(CauseDroppedOnServer, "%s is up, but does not reply on port %d", name, e.target.Port),
+			"Open the port in the server's firewall, also for packets to the VIP")
 	case p.VIP == telemetry.Silent:
 		return e.vipMissing(server, failure(CauseVIPMissing, "%s replies for its own address, but not for the VIP", name).
 			with("it lacks the VIP on lo, or an anti-spoofing filter drops its replies")), true

@@ -234,9 +234,12 @@ func replyMissing(r *route) *Problem {
 func transferStalled(r *route, isLarge bool) *Problem {
 	const lost = "A firewall or NAT has forgotten the connection, or one end is gone."
 	if !isLarge {
-		return problem(CauseTransferStalled, lost).next("Trace a new connection", "%s", r.command())
+		return problem(CauseTransferStalled, lost).
+			next("Compare the idle timeouts of firewalls and of IPVS (ipvs.tcpTimeout) with the application's keepalives, and trace a new connection",
+				"%s", r.command())
 	}
 	return problem(CausePacketsTooLarge,
 		"A link has a smaller MTU than its neighbors, or a firewall drops the ICMP errors that report it.", lost).
-		next("Find the path's MTU on "+cmp.Or(r.last.node, r.director.node), "tracepath -n %s", r.client.Addr())
+		next("Give all hosts of a network the same MTU, and let ICMP errors reach the VIP and the client. "+
+			"To find the path's MTU, run this on "+cmp.Or(r.last.node, r.director.node), "tracepath -n %s", r.client.Addr())
 }
