@@ -17,6 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/egress"
 	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
@@ -110,67 +111,113 @@ type lastSync struct {
 }
 
 // sync plans and applies the last hop. It returns how soon to sync again, or 0.
+//
+// A removal that cannot be confirmed, or a tunnel that cannot be opened, affects only some services.
+// The others must still follow their pods, so sync writes the table before it returns those errors.
 func (f *Forwarder) sync(
 	ctx context.Context, cache client.Reader, in *inputs, readLive liveReader, startupEnd time.Time,
 ) (time.Duration, error) {
-	next := f.plan(in)
-	if f.checks.update(f.Health, next.Probes, f.last.programmed) {
-		next = f.plan(in) // A rescheduled probe has just inherited the status of its predecessor.
+	// Several steps may ask the API server to confirm a removal. That takes a list of each kind of
+	// object, so they share one answer.
+	live := sync.OnceValues(func() (*inputs, error) { return readLive(ctx) })
+	next, plannedFrom, err := f.planServices(in, live)
+	if err != nil {
+		return 0, err
 	}
-	readOnce := sync.OnceValues(func() (*inputs, error) { return readLive(ctx) })
-	planLive := func() (nodeplan.Plan, error) {
-		live, err := readOnce()
-		if err != nil {
-			return nodeplan.Plan{}, fmt.Errorf("confirming the removal of forwarding rules: %w", err)
-		}
-		return f.plan(live), nil
-	}
-	forEgress := in
-	if !f.last.programmed && len(next.Services) == 0 {
-		// A previous process may have left rules, and a first list can be wrongly empty.
-		var err error
-		if next, err = planLive(); err != nil {
-			return 0, err
-		}
-		forEgress, _ = readOnce()
-	}
-	egressWait, egressErr := f.Egress.updateGrants(ctx, forEgress, readOnce, f.Now())
-	guardWait, guardErr := f.removals.delay(ctx, in, f.last.applied, &next, planLive, f.Now())
+
+	// A service whose removal is delayed keeps its pods, whereas one that lingers has none. Delayed
+	// services must therefore be back in next before the table is built from it.
+	removalWait, removalErr := f.delayRemovals(ctx, in, plannedFrom, live, &next)
 	hop, tunneled, lingerWait := f.former.linger.buildTable(f.last.applied, next, f.Now())
 	if err := f.addFormerPods(ctx, cache, in, next, &hop); err != nil {
 		return 0, err
 	}
+
+	// The rules contain each tunnel's MSS, and marks that select a reply route. Both are known only
+	// once the tunnels and routes exist, so those come first.
 	tunnelErr := f.prepareRoutes(ctx, in, &hop, tunneled)
 	f.markOwnReplies(hop, next.ReachedAt)
-	outgoing := f.planEgress(ctx, cache, forEgress, hop, next)
+
+	// Egress shares the table with the services, so its plan must be set before the table is written.
+	outgoing := f.planEgress(ctx, cache, plannedFrom, hop, next)
 	if err := f.LastHop.Set(ctx, hop); err != nil {
 		return 0, errors.Join(err, tunnelErr)
 	}
+
+	// The node's status is built from what is recorded here, and directors start sending as soon as
+	// they read it. It must therefore contain only what the kernel has accepted.
 	if tunnelErr != nil {
 		dropWithoutTunnel(&next, hop, in.servers)
 	}
-	f.Egress.applied = outgoing.Reports
-	f.last.applied = next
-	f.last.capabilities = in.capabilities
-	f.last.programmed = true
-	f.Traffic.Applied(next)
+	f.recordApplied(next, outgoing, in.capabilities)
 
-	filterWait := f.monitors.filters.poll(ctx, f.Replies, hop, outgoing, f.Now())
-	wait := soonest(guardWait, egressWait, lingerWait, filterWait, next.Next)
+	monitorWait := f.monitor(ctx, hop, outgoing, startupEnd)
+	return soonest(removalWait, lingerWait, monitorWait, next.Next), errors.Join(removalErr, tunnelErr)
+}
+
+// planServices updates the health checks, and returns the plan and the inputs from which it was computed.
+// Those are the cached inputs, unless a new process finds no service in them.
+func (f *Forwarder) planServices(cached *inputs, live func() (*inputs, error)) (nodeplan.Plan, *inputs, error) {
+	next := f.plan(cached)
+	if f.checks.update(f.Health, next.Probes, f.last.programmed) {
+		// A probe whose schedule was edited is new to the scheduler, so the plan above saw no result for
+		// it. It has just inherited the status of its predecessor, and its pod can stay in service.
+		next = f.plan(cached)
+	}
+	if f.last.programmed || len(next.Services) > 0 {
+		return next, cached, nil
+	}
+	// The previous process may have left rules that carry traffic. This one has no applied plan to
+	// compare with, so delayRemovals would not protect them from a cache that is wrongly empty.
+	// Only the API server's answer may therefore empty the table.
+	return f.planLive(live)
+}
+
+// planLive returns a plan that bypasses the cache, and its inputs.
+func (f *Forwarder) planLive(live func() (*inputs, error)) (nodeplan.Plan, *inputs, error) {
+	in, err := live()
+	if err != nil {
+		return nodeplan.Plan{}, nil, fmt.Errorf("confirming the removal of forwarding rules: %w", err)
+	}
+	return f.plan(in), in, nil
+}
+
+// delayRemovals updates the egress grants, and keeps the grants and services that may not be removed yet.
+// It returns when to call it again, or 0. After an error, whatever could not be confirmed is kept.
+func (f *Forwarder) delayRemovals(
+	ctx context.Context, cached, plannedFrom *inputs, live func() (*inputs, error), next *nodeplan.Plan,
+) (time.Duration, error) {
+	// If the services were planned from the API server because the cache was empty, the cache may lack
+	// the grants too. Egress therefore uses the same inputs as the services.
+	egressWait, egressErr := f.Egress.updateGrants(ctx, plannedFrom, live, f.Now())
+	confirm := func() (nodeplan.Plan, error) {
+		confirmed, _, err := f.planLive(live)
+		return confirmed, err
+	}
+	serviceWait, serviceErr := f.removals.delay(ctx, cached, f.last.applied, next, confirm, f.Now())
+	return soonest(serviceWait, egressWait), errors.Join(serviceErr, egressErr)
+}
+
+// recordApplied notes the plans that the kernel has accepted.
+func (f *Forwarder) recordApplied(applied nodeplan.Plan, outgoing egress.Node, capabilities []v1alpha1.Capability) {
+	f.Egress.applied = outgoing.Reports
+	f.last = lastSync{applied: applied, capabilities: capabilities, programmed: true}
+	f.Traffic.Applied(applied)
+}
+
+// monitor looks for faults that cause no event. It returns when to look again, or 0.
+func (f *Forwarder) monitor(ctx context.Context, hop netstate.LastHop, outgoing egress.Node, startupEnd time.Time) time.Duration {
+	wait := f.monitors.filters.poll(ctx, f.Replies, hop, outgoing, f.Now())
 	if len(f.checks.presumedUp) > 0 && f.Now().Before(startupEnd) {
 		wait = soonest(wait, startupPollInterval)
 	}
-	f.pollMonitors(ctx, next)
-	return wait, errors.Join(guardErr, egressErr, tunnelErr)
-}
-
-func (f *Forwarder) pollMonitors(ctx context.Context, next nodeplan.Plan) {
-	if len(next.Services) > 0 {
+	if len(f.last.applied.Services) > 0 {
 		f.monitors.cilium.poll(ctx, f.Live, f.Now())
 		f.monitors.conntrack.poll(ctx, f.Connections, f.Now())
 	} else {
 		f.monitors.conntrack = conntrackMonitor{}
 	}
+	return wait
 }
 
 // An open flow can outlive its pod's place in the rules. addFormerPods therefore adds the addresses of deleted pods, of
