@@ -76,7 +76,8 @@ func egressReturns(agents []cluster.Reporter, results map[cluster.Reporter]telem
 		result, responded := results[agent]
 		if responded && !result.Returned {
 			return failure(v1alpha1.ReasonRepliesNotReturned, "a datagram for the source ports of %s does not reach that node", agent.Node).
-				fix(sectionEgress, "Let the firewalls of "+agent.Node+" and of the directors send UDP to the VIP. This command shows a node's rules", "nft list ruleset")
+				fix(sectionEgress, "Let the directors' firewalls send packets to the VIP, and let that of "+agent.Node+" send UDP to it. "+
+					"This command shows a node's rules", "nft list ruleset")
 		}
 		if responded {
 			details = append(details, fmt.Sprintf("%s: %d of %d ports in use for the busiest server; %d recent TCP connections were answered",
