@@ -357,8 +357,8 @@ test-release: ## Install the files of make release VERSION=... as a user would, 
 
 # The specs must have the version of the cluster.
 .PHONY: e2e-kubernetes
-e2e-kubernetes: ## Run the load balancer specs of Kubernetes, and write the results to docs/reference/conformance.md.
-	@LVS_KUBERNETES=pinned $(GO) run ./hack/conformance --docs docs/reference/conformance.md
+e2e-kubernetes: ## Run the load balancer specs of Kubernetes, and write the results to docs/dev/conformance.md.
+	@LVS_KUBERNETES=pinned $(GO) run ./hack/conformance --docs docs/dev/conformance.md
 
 .PHONY: bench-datapath
 bench-datapath: ## Compare the cost per packet and connection with bare IPVS, keepalived, kube-proxy and HAProxy.

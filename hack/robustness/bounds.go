@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// The bounds. docs/concepts/guarantees.md gives the reason for each one above 5 s.
+// The bounds. docs/concepts/guarantees.md promises them to users.
 const (
 	// observableBound is for faults that a node can observe at once.
 	observableBound = time.Second
@@ -15,7 +15,8 @@ const (
 	bfdBound = 2 * time.Second
 	// floatingBound is for the active host of a floating address.
 	floatingBound = 1500 * time.Millisecond
-	// cutOffBound is for a director that no longer reaches the real servers.
+	// cutOffBound is for a director that no longer reaches the real servers. It is long because the
+	// director must first rule out that the servers are dead.
 	cutOffBound = 10 * time.Second
 	// A group does not move voluntarily after maxMoves within movesWindow.
 	maxMoves, movesWindow = 4, 3 * time.Minute
@@ -23,13 +24,14 @@ const (
 	nodeBound = 3 * time.Second
 	// silentBound is for faults that polling or a health check must find.
 	silentBound = 5 * time.Second
-	// electionBound is for a takeover that a second fault hinders.
+	// electionBound is for a takeover that a second fault hinders. The standbys may need the Lease to
+	// expire, and then give a better candidate time to act.
 	electionBound = 10 * time.Second
-	// longElectionBound applies while the Lease is extended or takeovers are damped.
+	// longElectionBound applies while the Lease is extended or takeovers are damped, which adds up to 12 s.
 	longElectionBound = 20 * time.Second
-	// sessionBound is for a BGP session to return.
+	// sessionBound is for a BGP session to return. A router delays a new session after an error.
 	sessionBound = 15 * time.Second
-	// reconnectBound is for watches to resume.
+	// reconnectBound is for watches to resume, which reconnect with a backoff.
 	reconnectBound = 30 * time.Second
 	// statusBound is for the condition Ready of a dead VIP.
 	statusBound = 10 * time.Second

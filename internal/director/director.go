@@ -16,7 +16,7 @@
 // The controllers that cmd/director starts provide the input: they call Join, Leave and SetPeers,
 // and pass plans to Director.Plans. A plan (plan.Desired) is the desired state of one VIP. The
 // checkpoint is a file on the node that keeps the pool, plans and peers across a restart.
-// docs/glossary.md defines group, guard, relay and the other terms.
+// docs/concepts/architecture.md defines group, guard and the other terms.
 package director
 
 import (

@@ -1,5 +1,5 @@
 // Package gossip exchanges state between the directors of a pool and detects their failures, faster
-// than the API server can and independently of it. See docs/concepts/gossip.md.
+// than the API server can and independently of it. See docs/dev/design-election.md.
 //
 // Membership comes from memberlist (SWIM). Each director sends its own [State] and health reports
 // directly to every member: at once when they change, and periodically so that silence is noticed.

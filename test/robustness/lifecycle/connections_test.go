@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// syncBound is the age from which a connection survives its director, by docs/concepts/connection-sync.md.
+	// syncBound is the age from which a connection survives its director, by docs/concepts/failover.md.
 	syncBound = 3 * time.Second
 	// syncTime lets new connections reach the standbys.
 	syncTime = syncBound + time.Second
