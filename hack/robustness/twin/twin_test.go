@@ -44,7 +44,7 @@ func TestDifferencesMatchTheGuide(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, table, _ := strings.Cut(string(guide), "| Case | Why | lvs-operator | kube-proxy |\n|---|---|---|---|\n")
+	_, table, _ := strings.Cut(string(guide), "| Case | Why | What happens here |\n|---|---|---|\n")
 	table, _, _ = strings.Cut(table, "\n\n")
 	var documented, intended [][]string
 	for row := range strings.Lines(table) {
