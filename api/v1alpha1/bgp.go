@@ -108,7 +108,7 @@ type BGPPeer struct {
 
 	// families are the families of the VIPs that the peer receives. Defaults to the family of its
 	// address. The next hop is the director's address of that family on its primary interface, or on
-	// the network that it shares with a router in another AS.
+	// the network that it shares with a router in another AS. The router needs a route to it.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=2
 	// +optional

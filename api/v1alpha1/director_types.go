@@ -96,8 +96,8 @@ type DirectorStatus struct {
 	// +optional
 	SyncAddress string `json:"syncAddress,omitempty"`
 
-	// syncPorts is the number of UDP ports that this director's sync daemons use. It is the value that
-	// the sysctl net.ipv4.vs.sync_ports had when they started. Directors of earlier versions omit it.
+	// syncPorts is the number of UDP ports that this director's sync daemons use, from the sysctl
+	// net.ipv4.vs.sync_ports. Directors of earlier versions omit it.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=64
 	// +optional

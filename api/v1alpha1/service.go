@@ -15,15 +15,14 @@ const (
 	AnnotationAddresses = "lvs-operator.io/addresses"
 	// AnnotationRange requests an address from the DirectorPool entry with this name.
 	AnnotationRange = "lvs-operator.io/range"
-	// AnnotationShare is a key that lets Services in different namespaces share an address.
+	// AnnotationShare is a key that lets Services share an address, also across namespaces.
 	AnnotationShare = "lvs-operator.io/share"
 	// AnnotationForwardingMethod sets the forwardingMethod of the Service's VirtualServers. By
 	// default, the method is selected for each endpoint.
 	AnnotationForwardingMethod = "lvs-operator.io/forwarding-method"
 	// AnnotationBalancing is a YAML or JSON object with any of the fields scheduler, schedulerFlags,
 	// healthChecks, drain, slowStart, connectionLimit, whenAllFail, onFailure and onNodeFailure
-	// of a VirtualServer's spec. The manager sets
-	// them in the Service's VirtualServers.
+	// of a VirtualServer's spec. The manager sets them in the Service's VirtualServers.
 	AnnotationBalancing = "lvs-operator.io/balancing"
 	// AnnotationLastGoodBalancing is set by the manager to the last value of AnnotationBalancing that
 	// it accepted. It applies while that annotation has a mistake.
