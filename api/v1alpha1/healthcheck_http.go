@@ -43,13 +43,14 @@ type HTTPCheck struct {
 	// +optional
 	Statuses []intstr.IntOrString `json:"statuses,omitempty"`
 
-	// body defines conditions on the response body. If omitted, the body is not read.
+	// body defines conditions on the response body. If omitted, the body is not read, so a page that hangs
+	// after its headers passes. To require the body with any content, set matches to "^".
 	// +optional
 	Body *HTTPBody `json:"body,omitempty"`
 
 	// weight lets the real server set its weight in the response header
-	// X-Load-Balancing-Endpoint-Weight, as kube-proxy's health port does (keepalived:
-	// misc_dynamic). An empty object enables it. The configured weight applies if the header is
+	// X-Load-Balancing-Endpoint-Weight (keepalived: misc_dynamic).
+	// An empty object enables it. The configured weight applies if the header is
 	// absent, the configured weight is 0, or the scheduler is mh.
 	// +optional
 	Weight *HTTPWeight `json:"weight,omitempty"`

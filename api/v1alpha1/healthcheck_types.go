@@ -107,7 +107,7 @@ type HealthCheck struct {
 	InitialState InitialState `json:"initialState,omitempty"`
 
 	// http configures a check of type HTTP. By default, the check requests / and expects a status
-	// from 200 to 299.
+	// from 200 to 299. It follows no redirects.
 	// +optional
 	HTTP *HTTPCheck `json:"http,omitempty"`
 
@@ -131,6 +131,7 @@ type HealthCheck struct {
 	UDP *UDPCheck `json:"udp,omitempty"`
 
 	// tls makes the check use implicit TLS, such as HTTPS or SMTPS. An empty object enables it.
+	// The check fails if the server offers only DHE key exchange.
 	// +optional
 	TLS *TLSCheck `json:"tls,omitempty"`
 }

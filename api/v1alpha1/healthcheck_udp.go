@@ -19,8 +19,8 @@ type UDPCheck struct {
 
 	// onUnreachable determines the result of a probe with an optional reply if the host does not answer ARP or
 	// NDP, or a router reports it as unreachable. With Ignore, the default, that counts as silence. With Fail,
-	// the probe fails (keepalived: UDP_CHECK without require_reply). Linux gives up on a host after about 3s,
-	// so Fail needs a timeout of at least 4s. With a shorter one, a dead host can pass.
+	// the probe fails (keepalived: UDP_CHECK without require_reply). Fail needs a timeout of at least 4s, or
+	// a dead host can pass.
 	// +optional
 	OnUnreachable OnUnreachable `json:"onUnreachable,omitempty"`
 

@@ -6,10 +6,10 @@ type NAT struct {
 	//
 	// With Preserved, the default, they see the client's address, and must route their replies
 	// through one of the DirectorPool's gateways. Open connections survive a takeover. Clients on
-	// the gateway's network or on a director are masqueraded, because replies would bypass IPVS.
+	// the gateway's network or on a director are masqueraded.
 	//
 	// With Masqueraded, they see the active director's address. They need no gateway and may be
-	// behind a router, but open connections end when the VIP moves.
+	// behind a router, but open connections end when the VIP moves or this field changes.
 	// +optional
 	ClientAddress ClientAddress `json:"clientAddress,omitempty"`
 }

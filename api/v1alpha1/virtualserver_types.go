@@ -132,14 +132,14 @@ type VirtualServerSpec struct {
 	// hashing), sed (shortest expected delay), nq (never queue), fo (weighted failover), ovf
 	// (weighted overflow) or twos (power of two choices). Defaults to wlc. rr and lc treat all
 	// nonzero weights as equal. With mh, open TCP connections survive a director crash even without
-	// connection sync, unless the condition Accepted reports a connectionLimit that prevents it. If the
-	// kernel lacks the scheduler's module, the VirtualServer reports SchedulerUnavailable.
+	// connection sync, unless the condition Accepted reports a connectionLimit that prevents it. dh, fo and
+	// ovf cannot use pods with the method Node.
 	// +kubebuilder:default=wlc
 	// +optional
 	Scheduler Scheduler `json:"scheduler,omitempty"`
 
 	// schedulerFlags modify the schedulers sh and mh. Port includes the client's port in the hash.
-	// Fallback selects another real server if the hashed one is down or overloaded, instead of
+	// Fallback selects another real server if the hashed one is down, drained or overloaded, instead of
 	// refusing the connection. mh always falls back.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=2
@@ -153,8 +153,7 @@ type VirtualServerSpec struct {
 	// DR (direct routing) sends packets unchanged to the real server's MAC address. The server must
 	// be on the directors' L2 network, and must have the VIP without answering ARP for it.
 	//
-	// Node sends packets to a pod's node, which forwards them to the pod by DNAT. Hosts in
-	// realServers still use DR.
+	// Node reaches a pod through its node. Hosts in realServers still use DR.
 	//
 	// NAT translates the destination to a host's address and port. The host needs no VIP, and its
 	// replies pass through the director: see nat. It requires the DirectorPool's guard.
@@ -218,8 +217,8 @@ type VirtualServerSpec struct {
 	NodeSelector *metav1.LabelSelector `json:"nodeSelector,omitempty"`
 
 	// floating sends the new connections of all ports to the one healthy real server with the highest weight,
-	// and among equals to the lowest address. Several ports cannot have a targetPort. If omitted, connections
-	// are balanced.
+	// and among equals to the lowest address. Each VIP selects its server separately. Several ports cannot have
+	// a targetPort. If omitted, connections are balanced.
 	// +optional
 	Floating *Floating `json:"floating,omitempty"`
 
@@ -239,21 +238,20 @@ type VirtualServerSpec struct {
 	// not ready. Remove, the default, removes the server and ends its connections. Quiesce stops
 	// new connections and keeps existing ones open (keepalived: inhibit_on_failure). Persistent
 	// clients move to another server, unless the DirectorPool's ipvs.persistenceAtZeroWeight is Keep.
-	// The scheduler mh always uses Quiesce for TCP, because a removal would move other servers'
-	// connections after a takeover.
+	// The scheduler mh always uses Quiesce for TCP and SCTP.
 	// +kubebuilder:default=Remove
 	// +optional
 	OnFailure OnFailure `json:"onFailure,omitempty"`
 
 	// onNodeFailure replaces onFailure for a real server with the forwarding method Node whose node stops
-	// answering the directors, which they notice within 2s. With Remove, each client gets a reset for its next
-	// packet and can reconnect. With Quiesce, clients wait for the node or for their own timeouts. Defaults to
+	// answering the directors, which they notice within 2s. With Remove, clients get a reset and can
+	// reconnect. With Quiesce, clients wait for the node or for their own timeouts. Defaults to
 	// onFailure. The scheduler mh always uses Quiesce for TCP.
 	// +optional
 	OnNodeFailure OnFailure `json:"onNodeFailure,omitempty"`
 
-	// whenAllFail determines what happens when all real servers of a port fail their health checks,
-	// which may indicate a broken check. Stop sends new connections only to the sorry server, if
+	// whenAllFail determines what happens when all real servers of a port fail their health checks.
+	// Stop sends new connections only to the sorry server, if
 	// there is one, as keepalived does. Overrule keeps the servers in service, except unready pods
 	// and pods on dead nodes, and reports ChecksOverruled. Defaults to Overrule if all real servers
 	// are pods and there is no sorry server, and to Stop otherwise. Use Stop if a check selects
@@ -262,15 +260,15 @@ type VirtualServerSpec struct {
 	WhenAllFail WhenAllFail `json:"whenAllFail,omitempty"`
 
 	// passiveDetection controls passive failure detection on TCP ports. With Enabled, a real server
-	// whose new connections stop completing their handshakes is probed immediately, and gets no new
-	// connections if the probe fails. With Disabled, only health checks and readiness take a server
-	// out of service. Defaults to the DirectorPool's passiveDetection.
+	// gets no new connections if its clients' handshakes and a probe fail. It does not cover port ranges,
+	// persistence across ports, the scheduler dh, sh without Fallback, or servers that never answer probes
+	// of their own address. Defaults to the DirectorPool's passiveDetection. For a Service, set it in the
+	// Service's VirtualServer.
 	// +optional
 	PassiveDetection PassiveDetection `json:"passiveDetection,omitempty"`
 
 	// flowCache has an effect only if the chart value flowCache.enabled is set. With Enabled, the default,
-	// most packets of open flows bypass IPVS and netfilter. Set Disabled if flows have only a few packets,
-	// as with DNS, or if firewall rules must see every packet.
+	// most packets of open flows bypass IPVS and netfilter. With Disabled, firewall rules see every packet.
 	// +optional
 	FlowCache FlowCache `json:"flowCache,omitempty"`
 
@@ -291,8 +289,7 @@ type VirtualServerSpec struct {
 
 	// sorryServer receives all new connections while the quorum is lost. Healthy real servers keep
 	// their existing connections. When the quorum returns, the sorry server keeps its own for up to
-	// drain.timeout. The switch in either direction leaves no gap. If omitted, the remaining healthy
-	// servers keep receiving connections.
+	// drain.timeout. If omitted, the remaining healthy servers keep receiving connections.
 	// +optional
 	SorryServer *SorryServer `json:"sorryServer,omitempty"`
 
@@ -301,8 +298,7 @@ type VirtualServerSpec struct {
 	Drain *Drain `json:"drain,omitempty"`
 
 	// slowStart gradually increases the weight of a real server that becomes healthy. If omitted,
-	// the server gets its full weight immediately. The scheduler mh ignores it, because all
-	// directors must use the same weights.
+	// the server gets its full weight immediately. The scheduler mh ignores it.
 	// +optional
 	SlowStart *SlowStart `json:"slowStart,omitempty"`
 }
@@ -350,9 +346,8 @@ type SorryServer struct {
 // SlowStart configures the gradual increase of a real server's weight.
 type SlowStart struct {
 	// duration is the time that a newly healthy real server takes to reach its full weight, in
-	// equal steps. Defaults to 0s, which disables slow start. While it is enabled, kernel weights
-	// are scaled by up to 100, so that a weight of 1 can be divided. The schedulers fo and ovf do
-	// not support it. The valid range is 0s to 1h.
+	// equal steps. Defaults to 0s, which disables slow start. The schedulers fo and ovf do not
+	// support it. The valid range is 0s to 1h.
 	// +kubebuilder:default="0s"
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
@@ -382,7 +377,8 @@ type Port struct {
 
 	// endPort makes this entry the range from port to endPort, inclusive; 1 to 65535 is all ports.
 	// Real servers see the port that the client used. A range shares its scheduler state, persistence
-	// and health, and requires the DirectorPool's guard. At most 64 entries can be ranges.
+	// and health, and requires the DirectorPool's guard. Metrics count it under port, and changing port ends
+	// its connections. At most 64 entries can be ranges.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
