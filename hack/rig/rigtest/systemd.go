@@ -24,8 +24,8 @@ var systemdInit string
 const (
 	// RealServerUnit is the product's realserver.service.
 	RealServerUnit = network.BinDir + "/realserver.service"
-	// ExternalHostsGuide is docs/guides/external-hosts.md.
-	ExternalHostsGuide = network.BinDir + "/external-hosts.md"
+	// ExternalHostsGuide is docs/guides/virtual-servers.md.
+	ExternalHostsGuide = network.BinDir + "/virtual-servers.md"
 )
 
 func addSystemdFiles(files map[string]string) error {
@@ -34,7 +34,7 @@ func addSystemdFiles(files map[string]string) error {
 		return err
 	}
 	files[filepath.Base(RealServerUnit)] = filepath.Join(cmp.Or(*product, tools.Root), "hack/release/packaging/realserver.service")
-	files[filepath.Base(ExternalHostsGuide)] = filepath.Join(tools.Root, "docs/guides/external-hosts.md")
+	files[filepath.Base(ExternalHostsGuide)] = filepath.Join(tools.Root, "docs/guides/virtual-servers.md")
 	return nil
 }
 
