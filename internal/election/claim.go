@@ -27,6 +27,8 @@ func (v *View) claim(d Decision) Claim {
 		c.Epoch, _ = v.ownEpoch()
 	}
 	releasing := d.Write == Release || v.Own.Handover.started() || !v.Own.Handover.PendingAt.IsZero()
+	// A director that has to give up the group but cannot write the Lease has only gossip to say so. A yielding claim
+	// invites a standby to take over, and this director announces until one does.
 	partitioned := !v.Own.APIPartitionSince.IsZero() && !v.Now.Before(v.Own.APIPartitionSince.Add(apiPartitionTimeout))
 	cannotRelease := v.Self.Unfit && !d.Confirmed
 	c.Yielding = v.Self.Terminating || releasing || partitioned || cannotRelease

@@ -39,6 +39,7 @@ func (c APIContact) failingUntil(leaseDuration time.Duration) time.Time {
 }
 
 func (c *APIContact) recordAnswer(now time.Time, renewInterval time.Duration) {
+	// A shorter outage cannot have cost the holder a renewal, so it is no reason to postpone the Lease's expiry.
 	if !c.Answered.IsZero() && !c.Reachable() && now.Sub(c.Answered) >= renewInterval {
 		c.outageSince, c.RecoveredAt = c.Answered, now
 	}

@@ -13,6 +13,8 @@ func Decide(v View) Decision {
 	if awaitsProbe {
 		d.NextAt = earlier(cmp.Or(d.NextAt, waitUntil), waitUntil)
 	}
+	// A write needs the current resourceVersion, so an unread or outdated Lease must be read first. The announcement
+	// does not wait for that. probeDeadline explains the third case.
 	if v.Lease.Stale || !v.Lease.Known || awaitsProbe {
 		d.Write = None
 		d.Successor = ""
@@ -32,13 +34,20 @@ func Decide(v View) Decision {
 	return d
 }
 
-// probeDeadline returns until when an isolated holder waits for a new probe before it writes, or zero. A switch
-// that had failed for all hosts ends an API server outage and the isolation together, so a release could be needless.
-// A renewal would stop a provisional successor, and delay the release by a request.
+// probeDeadline returns until when the holder postpones all writes to wait for a new probe of the network, or zero.
+//
+// A holder that reaches no other host hands over as soon as it can write the Lease. But if a switch has failed for all
+// hosts, its return ends the isolation and the API server outage together. The API server may then answer before the
+// next probe has shown that the network is back, and a healthy director would give up its VIPs.
+//
+// The holder does not renew during the wait either. If it really is isolated, a standby may have taken over
+// provisionally, and would stop announcing when it saw the renewal. The release would also have to wait for the
+// renewal's response, because only one write is in flight at a time.
 func (v *View) probeDeadline() time.Time {
 	probedSince := v.Network.Probe.Start.After(v.Contact.RecoveredAt)
 	isolatedHolder := v.Lease.heldBy(v.Self) && !v.Self.Terminating && v.Network.isolated(v.Now)
-	// An earlier answer has proved the isolation, so a slow API server causes at most one wait.
+	// If the API server has already answered during this isolation, the two faults are unrelated. Without this check, a
+	// slow API server would cause another wait after each request that times out.
 	answeredWhileIsolated := v.Contact.outageSince.After(v.Network.Silence.IsolatedSince)
 	if !isolatedHolder || probedSince || answeredWhileIsolated {
 		return time.Time{}
@@ -73,8 +82,10 @@ func (v *View) decideUnread() Decision {
 		return Decision{Reason: Leaving}
 	case v.Own.Restored && (v.superseded() || v.outclaimed()):
 		return Decision{Reason: Superseded}
+	// A peer may have taken over while no process ran here, so its claim gets time to arrive.
 	case !v.Own.Announcing && !wait.IsZero():
 		return Decision{Reason: NotRead, NextAt: wait}
+	// The checkpoint may be outdated. It counts only once a request has failed and the Lease cannot be consulted.
 	case v.Own.Restored && v.apiFailing():
 		return Decision{Announce: true, Reason: HoldingUnconfirmed, NextAt: v.Contact.failingUntil(v.LeaseDuration)}
 	default:
@@ -97,6 +108,8 @@ func (v *View) decideAbsent() Decision {
 	case !v.Self.Candidate:
 		return Decision{Reason: Absent}
 	}
+	// The holder of a deleted Lease keeps announcing. If another director created the Lease first, the VIPs would move
+	// although nothing has failed.
 	if at := v.Lease.AbsentSince.Add(v.LeaseDuration + v.takeoverDelay()); v.Now.Before(at) {
 		return Decision{Reason: Absent, NextAt: at}
 	}
@@ -112,6 +125,8 @@ func (v *View) decideVacant() Decision {
 	case v.Self.Terminating:
 		return Decision{Reason: Leaving}
 	case v.stillActive() && !v.outclaimed():
+		// This director announces and has named no successor, so someone else has cleared the Lease. Taking it back
+		// keeps the VIPs where they are.
 		return Decision{Announce: true, Write: Acquire, Reason: Reclaiming}
 	case !v.Self.Candidate || v.PeerReports.claimAbove(v.Lease.Epoch):
 		return Decision{Reason: Vacant}
@@ -132,13 +147,15 @@ func (v *View) decideStandby() Decision {
 	case v.handingOver():
 		return v.decideTaken()
 	case v.Own.Announcing && v.Own.Handover.started():
+		// The process has stalled during a handover. The successor has the Lease by now, so the overlap is over.
 		return Decision{Reason: v.Own.Handover.Reason}
 	case v.Self.Terminating:
 		return Decision{Reason: Leaving}
 	case !v.Self.Candidate, v.PeerReports.claimAbove(v.Lease.Epoch):
 		return Decision{Reason: HeldByOther}
 	case v.Contact.unreachable():
-		// The holder may be renewing without this director seeing it.
+		// A director that cannot reach the API server misses the renewals too. The Lease may look expired to it
+		// although the holder is healthy, so only withProvisional can take over.
 		return Decision{Reason: HeldByOther}
 	}
 	delay := v.takeoverDelay()
@@ -147,6 +164,7 @@ func (v *View) decideStandby() Decision {
 	if !v.Now.Before(d.NextAt) {
 		return Decision{Write: Acquire, Reason: Expired}
 	}
+	// The Lease is still valid, but a dead node forwards nothing. Waiting for the expiry would only prolong the outage.
 	if at := v.detector().earlyTakeoverAt(v.overloaded()); !at.IsZero() {
 		at = at.Add(delay + ifDead)
 		if !v.Now.Before(at) {
@@ -155,7 +173,8 @@ func (v *View) decideStandby() Decision {
 		d.NextAt = earlier(d.NextAt, at)
 	}
 	if v.holderIsCutOff() {
-		// The standbys see the same renewal, and their writes decide between them.
+		// The holder still renews, but from the side of a partition that has no router. All standbys learn that from
+		// the same renewal and write at once, and the API server accepts only the first write.
 		return Decision{Write: Acquire, Reason: HolderCutOff}
 	}
 	if at, ok := v.policy().requestAt(v.Own.CandidateSince, v.Own.Damping.Until); ok && v.Now.Before(at) {
@@ -166,6 +185,8 @@ func (v *View) decideStandby() Decision {
 	return d
 }
 
+// overloaded reports whether this process has lost Leases before and has just stalled again. The holder's node may then
+// be short of CPU too, as virtual machines on one host are, and only look dead.
 func (v *View) overloaded() bool { return v.Own.Damping.active(v.Now) && v.Own.Stalls.Recent(v.Now) }
 
 // decideRestarted handles a Lease that names an earlier pod on this node. The director takes it
@@ -179,6 +200,8 @@ func (v *View) decideRestarted() Decision {
 	case !v.Own.Announcing && !wait.IsZero():
 		return Decision{Reason: Restarted, NextAt: wait}
 	case v.superseded():
+		// A peer has announced while requests were failing, probably as a provisional successor. This director tries to
+		// get the Lease, but must not announce beside that peer without it.
 		return Decision{Write: Acquire, Reason: Superseded}
 	case v.stillActive() || v.apiFailing():
 		return Decision{Announce: true, Write: Acquire, Reason: HoldingUnconfirmed}
@@ -192,11 +215,12 @@ func (v *View) decideRestarted() Decision {
 func (v *View) decideHolder() Decision {
 	successor, reason := v.policy().successor()
 	if v.Self.Terminating && successor == "" {
+		// A vacant Lease lets the next candidate take over at once, whereas an abandoned one must expire first.
 		return Decision{Reason: Leaving, Write: Release}
 	}
 	if sent := v.Own.Handover.PendingAt; !sent.IsZero() && v.successorSeenSince(sent) {
-		// The successor announced before the response to the release arrived. The reason for the
-		// release may no longer apply.
+		// The release is still unanswered, but the successor already announces, so it has succeeded. The cause of the
+		// handover may have ended meanwhile, in which case the recorded reason is reported.
 		return Decision{Reason: cmp.Or(reason, v.Own.Handover.Reason)}
 	}
 	d := v.decideRenewal()
@@ -214,11 +238,11 @@ func (v *View) decideHolder() Decision {
 	return d
 }
 
-// decideRenewal handles a holder that keeps the Lease. While requests fail, it announces past the
-// expiry until another director does, so that the VIPs stay up. An expiry without a failed request
-// means that the process stalled, and it stays inactive until the API server answers.
+// decideRenewal handles a holder that keeps the Lease.
 func (v *View) decideRenewal() Decision {
 	expiry := v.Own.Renewal.expiry(v.LeaseDuration)
+	// A confirmed claim to a later epoch shows that the Lease has moved, even if the watch has not delivered that yet.
+	// A provisional claim counts only when this director's own Lease has expired, or it is leaving anyway.
 	if v.PeerReports.confirmedClaimAbove(v.Lease.Epoch) || (v.Self.Terminating || !v.Now.Before(expiry)) && v.outclaimed() {
 		return Decision{Reason: Superseded}
 	}
@@ -233,11 +257,15 @@ func (v *View) decideRenewal() Decision {
 		d.Reason = Holding
 	case v.superseded():
 		d.Reason, d.NextAt = Superseded, time.Time{}
+	// The Lease has expired because the API server is unavailable, probably for the standbys too. Stopping would take
+	// the VIPs down, so the holder announces until it sees another director do so.
 	case v.apiFailing():
 		d.Announce = true
 		d.Reason = HoldingUnconfirmed
 		d.NextAt = v.Contact.failingUntil(v.LeaseDuration)
 	default:
+		// The Lease has expired although no request failed, so this process was not running. A standby may have taken
+		// over meanwhile, and the director stays inactive until it has the result of a request.
 		d.Reason, d.NextAt = Stalled, time.Time{}
 	}
 	return d
@@ -247,6 +275,8 @@ func (v *View) decideRenewal() Decision {
 func (v *View) epoch(d Decision) int64 {
 	highest := max(v.Lease.Epoch, v.Own.Epoch)
 	if d.Write == Acquire || d.Write == Create || d.Reason == Provisional && v.Own.Provisional.Epoch == 0 {
+		// Provisional claims start epochs that the Lease never records. The later epoch wins a conflict, so a new one
+		// must exceed those too.
 		return max(highest, v.Own.PeerEpoch) + 1
 	}
 	return highest
@@ -266,26 +296,29 @@ func (v *View) stillActive() bool {
 	return v.Own.Announcing && (v.Contact.answeredWithin(v.Now, v.LeaseDuration) || v.apiFailing())
 }
 
-// holderExpiry returns when another director's Lease expires. After an API server outage the
-// holder gets half a duration, enough for one attempt to renew. It gets a whole duration if gossip
-// shows that it still announces, because then the wait costs nothing. A cold director also waits
-// for connection sync, since its takeover would reset that holder's connections.
+// holderExpiry returns when this director treats another director's Lease as expired.
 func (v *View) holderExpiry() time.Time {
 	duration := v.Lease.durationOr(v.LeaseDuration)
+	// After an API server outage the Lease is overdue, because the holder could not renew it. The first standby to
+	// write would displace a healthy director, so the holder gets time for one attempt.
 	grace := duration / 2
 	if r := v.PeerReports.find(v.Lease.Holder); r.visiblyClaims() && r.Claim.Epoch == v.Lease.Epoch {
+		// Gossip shows that the holder still announces, so a longer wait costs the clients nothing.
 		grace = duration
 		if v.Self.Cold && !r.Cold {
+			// This director does not know the holder's connections yet, and would reset them. It waits for connection
+			// sync first.
 			duration += v.Preemption.Delay
 		}
 	}
 	return later(v.Lease.ChangedAt.Add(duration), v.Contact.RecoveredAt.Add(grace))
 }
 
-// takeoverDelay returns how long this director leaves a free Lease to others. An isolated director
-// waits one more lease duration, but does take it then: it may be the only one alive.
+// takeoverDelay returns how long this director leaves a free Lease to others.
 func (v *View) takeoverDelay() time.Duration {
 	if v.Network.isolated(v.Now) {
+		// A director that reaches no other host probably reaches no client either, so all others go first. It does take
+		// the Lease in the end, because it may be the only one alive.
 		return v.LeaseDuration + v.ranking().delay(v.Lease)
 	}
 	if v.Lease.Holder == "" && v.Lease.Successor == v.Self.Node {

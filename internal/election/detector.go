@@ -30,7 +30,8 @@ func (f failureDetector) holderLostAt() time.Time {
 	if r.Claim.Epoch != f.lease.Epoch {
 		return time.Time{}
 	}
-	// A renewal that is seen now may have been in flight for its whole timeout.
+	// A renewal after the last heartbeat shows that the holder is alive. But a request can be in flight for a third of
+	// the duration, so a renewal that arrives within that time may have been sent before the holder died.
 	return r.lostSince(f.lease.ChangedAt.Add(-f.duration / 3))
 }
 
@@ -52,20 +53,21 @@ func (f failureDetector) holderDead() bool {
 	return r.dead() && r.Claim.Epoch == f.lease.Epoch && !r.lostSince(f.lease.ChangedAt).IsZero()
 }
 
-// earlyTakeoverAt returns when a dead holder's unexpired Lease may be taken, or zero. In three cases
-// a renewal must be missing too. Without reference hosts (see NetworkProbe), this node may be the
-// one that is cut off. If this director is overloaded, the holder's node may be stalling too. And a
-// holder that answers ARP, and has renewed since it fell silent, is behind a firewall.
-//
-// A director whose routers have fallen silent waits for the expiry. It may be cut off together with other
-// hosts, and a slow API server could make the holder miss a renewal.
+// earlyTakeoverAt returns when a dead holder's unexpired Lease may be taken, or zero.
 func (f failureDetector) earlyTakeoverAt(overloaded bool) time.Time {
 	holder := f.reports.find(f.lease.Holder)
+	// A director whose routers have fallen silent may be cut off together with the hosts that still reply. Even a
+	// missed renewal would prove little, because a slow API server causes that too, so it waits for the expiry.
 	if !holder.dead() || f.holderLostAt().IsZero() || f.network.Probe.Routers == RoutersSilent {
 		return time.Time{}
 	}
 	at := f.network.downSince(f.now, holder, f.holderLostAt())
+	// A holder that answers only ARP is either dead behind a switch that answers for it, or alive behind a new firewall
+	// rule. A renewal since its last heartbeat points to the firewall.
 	firewalled := f.network.Probe.Proxied && f.lease.ChangedAt.After(holder.Liveness.LostAt)
+	// Without reference hosts, this node may be the one that is cut off. If this director is overloaded, the holder's
+	// node may only be stalling too. In these doubtful cases the holder must also miss a renewal, which is due after a
+	// third of the duration and counts as missing after half.
 	needsMissedRenewal := f.network.Probe.HostsProbed == 0 || overloaded || firewalled
 	if !at.IsZero() && needsMissedRenewal {
 		return later(at, f.lease.ChangedAt.Add(f.duration/2))
@@ -105,7 +107,8 @@ func (f failureDetector) provisionalTakeoverAt() time.Time {
 	at := f.network.downSince(f.now, r, r.Liveness.LostAt)
 	unverified := f.network.Probe.HostsReplied == 0 && r.Liveness.Cause == liveness.NetworkProbe
 	if !at.IsZero() && unverified && r.Claim.Confirmed && node == f.lease.Holder {
-		// This node may be the one that is cut off, and the holder ignores provisional claims until its Lease expires.
+		// No reference host has replied, so this node may be the one that is cut off. A live holder ignores provisional
+		// claims until its Lease expires, so an earlier claim would leave two directors announcing.
 		return later(at, f.lease.ChangedAt.Add(f.duration))
 	}
 	return at
@@ -133,6 +136,8 @@ func (v *View) probeTarget(d Decision) string {
 	// An announcement without the Lease lasts only as long as the probes are fresh. If pauses made the last one
 	// slow, the next one needs all of that time.
 	last := v.Network.Probe
+	// A director that announces before it has the Lease stops when its last probe is probeTTL old. It therefore keeps
+	// probing, and without a break if pauses of this process made the last probe slow.
 	aging := v.Own.Anticipating && max(v.Now.Sub(last.End), last.End.Sub(last.Start)) >= fastProbeInterval
 	if aging || v.Network.probeDue(v.Now, node, since) {
 		return node

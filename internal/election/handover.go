@@ -70,8 +70,12 @@ func (v *View) decideReleased() Decision {
 	case v.Self.Terminating:
 		return Decision{Reason: Leaving}
 	case v.Network.isolated(v.Now), v.Self.Unfit && len(v.ranking().candidates()) > 0:
+		// No successor has responded, and this director cannot forward either. It keeps announcing without the Lease,
+		// which restores service as soon as its link returns.
 		return Decision{Announce: true, Reason: h.Reason}
 	default:
+		// Even an unfit director takes the Lease back if there is no candidate, because only the holder reports the
+		// status of the VIPs.
 		return Decision{Announce: true, Write: Acquire, Reason: Reclaiming}
 	}
 }
@@ -80,6 +84,8 @@ func (v *View) decideReleased() Decision {
 // stops when it sees the successor announce, or after HandoverLimit.
 func (v *View) decideTaken() Decision {
 	h := v.Own.Handover
+	// Both directors forward during the overlap, so no packet is lost. But a director whose link is down never sees its
+	// successor announce, so the overlap needs a limit.
 	deadline := h.TakenAt.Add(HandoverLimit)
 	if v.successorSeenSince(h.StartedAt) || !v.Now.Before(deadline) {
 		return Decision{Reason: h.Reason}

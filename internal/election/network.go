@@ -88,6 +88,7 @@ func (n *Network) record(p NetworkProbe, pausedAt time.Time) bool {
 		return false
 	}
 	s := &n.Silence
+	// Nothing is known about the time between two distant probes, so a silence must not be counted across it.
 	if p.Start.Sub(n.Probe.End) > maxProbeGap {
 		*s = Silence{}
 	}

@@ -59,17 +59,23 @@ func (p handoverPolicy) reason(candidates []Peer) Reason {
 		return Unfit
 	case !p.isolatedSince.IsZero() && !p.apiUnreachable && !p.moves.backingOff(p.now, p.isolatedSince):
 		return Isolated
+	// The remaining reasons are not urgent, so they do not justify a successor that may be unable to serve, or another
+	// attempt right after one has failed.
 	case len(candidates) == 0 || p.ranking.unavailable(candidates[0]) || p.moves.backingOff(p.now, time.Time{}):
 		return ""
 	}
 	self, best := p.ranking.self, candidates[0]
-	// In a new pool, a standby can receive the holder's connections before the holder's own timer has ended.
+	// A cordon does not justify resetting connections, so a warm holder waits for a warm successor. The successor may
+	// be the warmer one: in a new pool, it can receive the connections before the holder's own warm-up has ended.
 	noColder := self.Cold || !best.Cold
 	switch {
+	// Preemption.Never does not apply here, because this handover responds to a failure.
 	case self.Impaired && !best.Impaired && !p.now.Before(p.moves.impairedHandoverAt(p.self)):
 		return Impaired
 	case self.Cordoned && !best.Cordoned && self.Impaired == best.Impaired && noColder:
 		return Cordoned
+	// All nodes of a kubeadm control plane have the label. It therefore moves a group only to a director that lacks it
+	// and is otherwise as good.
 	case self.Excluded && best.penalty() == self.penalty()-penaltyExcluded:
 		return Excluded
 	default:
@@ -112,7 +118,8 @@ func (p handoverPolicy) requestObsolete() bool {
 // requestAt reports whether this candidate should request the group, and from when.
 func (p handoverPolicy) requestAt(candidateSince, dampedUntil time.Time) (time.Time, bool) {
 	holder, ok := p.ranking.find(p.holder)
-	// A request stays in the Lease, and a holder that restarts has forgotten that gossip lost the requester.
+	// A director on the wrong side of a partition must not request the group. The holder refuses while gossip has lost
+	// the requester, but the request stays in the Lease, and a holder that restarts has forgotten that loss.
 	mayBeCutOff := !p.isolatedSince.IsZero() || p.lostRouters || p.ranking.unavailable(holder)
 	if !ok || mayBeCutOff || candidateSince.IsZero() || p.requestedBy == p.self.Node {
 		return time.Time{}, false

@@ -70,6 +70,8 @@ func (v *View) provisionalAt() time.Time {
 	delay := v.ranking().provisionalDelay()
 	peerReachesAPI := v.PeerReports.candidateReachesAPI()
 	if v.PeerReports.any(func(r PeerReport) bool { return r.live() && r.Claim.Yielding }) {
+		// The active director is waiting for a successor, so nothing needs to be confirmed. Only the best standby
+		// responds, and it defers to any candidate that can get the Lease.
 		if delay > 0 || peerReachesAPI {
 			return time.Time{}
 		}
@@ -80,6 +82,8 @@ func (v *View) provisionalAt() time.Time {
 	} else if at := v.detector().provisionalTakeoverAt(); !at.IsZero() {
 		return at.Add(delay)
 	}
+	// No director is known to be dead, yet nothing may be answering for the VIP. That happens when the process was
+	// killed, when gossip is blocked, and when all directors have just started, so a long silence is enough.
 	since := v.Network.Silence.VIPSince
 	if since.IsZero() || !v.Network.current(v.Now) {
 		return time.Time{}

@@ -124,6 +124,7 @@ func (r ranking) hasUnimpairedCandidate() bool {
 // candidates. The holder of an expired Lease does not count.
 func (r ranking) delay(lease Lease) time.Duration {
 	delay := r.delayBehind(func(p Peer) bool { return p.Candidate && p.Node != lease.Holder })
+	// The previous holder has chosen that successor for a reason that the rank may not show, such as balance.
 	if lease.Holder == "" && lease.Successor != "" {
 		delay += successorDelay
 	}

@@ -82,6 +82,8 @@ func (f failureDetector) knowsItIsCutOff() bool {
 		return false // The renewals say nothing about a successor.
 	}
 	holder := f.reports.find(f.lease.Holder).Liveness
+	// A holder that had lost the routers too would have said so in a renewal by then. Only a later renewal without the
+	// annotation shows that the routers are on its side.
 	timeToReport := routerLossTimeout + routerReturnTime + f.duration
 	// Blocked gossip loses the holder long before its node stops replying.
 	cutOffAt := later(holder.LostAt, f.network.ConnectedAt)

@@ -17,6 +17,8 @@ type Renewal struct {
 
 // expiry returns when the holder must consider its Lease expired.
 func (r *Renewal) expiry(setting time.Duration) time.Time {
+	// Peers count from when they see the renewal, which is never before it was sent. A decision stays in effect for up
+	// to MaxDecisionAge, so the last one must be made that long before a peer can take over.
 	return r.SentAt.Add(cmp.Or(r.Duration, setting) - MaxDecisionAge)
 }
 

@@ -53,16 +53,16 @@ type repetition struct {
 	awaitsRouter bool
 }
 
-// update follows each decision. It also probes the routers if the election does not. That probes only candidates, and
-// a director that has lost its carrier, or whose node is not ready, is none.
+// update follows each decision, and notes whether the announcements must restart.
 func (r *repetition) update(v *View, d *Decision) {
 	before := r.reach
 	r.reach = reachOf(v.PeerReports, r.probe)
 	if !d.Announce || r.reach.standbys < before.standbys {
 		r.changedAt = v.Now
 	}
-	// A router that limits ARP drops some probes during a series. Each next reply would start another series, although a
-	// host that has replied since the change has had one.
+	// A router that limits the rate of ARP drops some probes during a series of announcements. Its next reply would
+	// look like a return and start another series, without end. Each host therefore counts only once after a takeover
+	// or the loss of a standby.
 	if before.probedAt.After(r.changedAt) {
 		r.reach.hosts, r.reach.routers = max(r.reach.hosts, before.hosts), max(r.reach.routers, before.routers)
 	}
@@ -74,6 +74,9 @@ func (r *repetition) update(v *View, d *Decision) {
 	case r.reach.exceeds(before) && v.Now.Sub(r.startedAt) >= minRepeatInterval:
 		r.startedAt, r.due = v.Now, true
 	}
+	// A router that was cut off together with a peer has missed the announcements, and only a probe shows its return.
+	// The election probes while a candidate is missing, but a peer without a carrier or on an unready node is no
+	// candidate. In that case the probes are requested here, until a router replies.
 	r.awaitsRouter = false
 	if d.Announce && r.mayMissRouters(v.PeerReports) {
 		suspect, _ := v.suspect(*d)

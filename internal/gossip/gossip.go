@@ -237,6 +237,7 @@ func (g *Gossip) leave(list *memberlist.Memberlist) {
 	g.mu.Lock()
 	var last []byte
 	if g.state != nil {
+		// memberlist reports a member that leaves like one that dies, so the last message tells the peers which it is.
 		last = g.stateMessage(true)
 	}
 	targets := g.members.targets()

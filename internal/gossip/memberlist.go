@@ -75,6 +75,7 @@ func memberlistConfig(cfg Config) *memberlist.Config {
 	c.DisableTcpPings = true
 	c.TCPTimeout, c.PushPullInterval = streamTimeout, 10*time.Second
 	c.GossipVerifyIncoming, c.GossipVerifyOutgoing = true, true
+	// A state has about 100 bytes, too few to gain from compression.
 	c.EnableCompression = false
 	c.UDPBufferSize = packetSize
 	return c

@@ -122,6 +122,9 @@ func (r *record) diesAt(resumedAt time.Time) time.Time {
 	case r.lastSeen.IsZero():
 		return r.removedAt
 	default:
+		// Loss in one direction fails the probes of a member whose heartbeats still arrive, so those must stop too.
+		// After a pause of this process, its messages may be waiting in the socket, so the silence counts from the
+		// resumption.
 		return laterOf(r.removedAt, laterOf(r.lastSeen, resumedAt).Add(2*r.direct.Interval+deliverySlack))
 	}
 }

@@ -35,6 +35,8 @@ func (r *record) suspectedAt(minSilence time.Duration) (overdue, silent time.Tim
 	default:
 		silent = r.silentAt(time.Time{}, minSilence)
 	}
+	// The probe of the node runs during the last part of the silence instead of after it, so it adds nothing to the
+	// time of a takeover.
 	return silent.Add(-r.direct.ProbeTime()), silent
 }
 

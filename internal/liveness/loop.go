@@ -63,6 +63,8 @@ type Loop struct {
 
 // Run steps until ctx ends.
 func (l *Loop) Run(ctx context.Context) {
+	// The Go runtime runs the goroutine of an expired timer next. With a timerfd, the loop would queue behind all busy
+	// goroutines, and heartbeats would be late under load.
 	timer := time.NewTimer(Tick)
 	for expired := true; ; {
 		timer.Reset(l.step(expired))
@@ -81,6 +83,7 @@ func (l *Loop) Run(ctx context.Context) {
 func (l *Loop) step(expired bool) time.Duration {
 	now := l.Now()
 	l.stalls.Record(now, 0)
+	// A standby is woken by each heartbeat. Counting that as its tick saves a second wake-up by the timer.
 	tick := expired || now.Sub(l.tickAt) >= Tick/2
 	if tick {
 		l.tickAt = now

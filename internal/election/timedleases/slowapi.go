@@ -115,6 +115,8 @@ func (l *Client) sample(ctx context.Context, name string) {
 func timeRequest(ctx context.Context, timeout time.Duration, request leaseRequest) (leaseResponse, time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	// A clock would count a stall of this process as latency, and a stalling holder would extend its own Lease. Timer
+	// steps advance only while the process runs.
 	var steps atomic.Int64
 	counting := time.AfterFunc(latencyStep, func() {
 		for steps.Add(1); wakeup.Sleep(ctx, latencyStep); {

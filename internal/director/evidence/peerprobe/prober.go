@@ -196,7 +196,9 @@ func (p *Prober) probe(ctx context.Context, network Network, node string) (map[i
 	view := p.env.View()
 	set := p.env.Peers()
 	for number, vip := range vips {
-		// Two unconfirmed holders that counted each other's answers would both stop announcing.
+		// During an API server outage, two directors that gossip has separated can both hold an expired Lease. If each
+		// counted the other's reply, both would stop announcing. Such a holder therefore ignores peers that gossip has
+		// lost.
 		includeLost := view.Groups[number].Decision.Reason != election.HoldingUnconfirmed
 		results[number] = election.NetworkProbe{
 			Node: node, Start: p.env.Clock.FromBoot(found.Begun), End: p.env.Clock.FromBoot(found.Ended),
@@ -233,6 +235,8 @@ func (p *Prober) exchange(
 		// Their silence prevents no takeover, so it must not delay one.
 		suspicion.References = slices.Concat(references, addressesOf(routers))
 	}
+	// This probe alone can cause a takeover, and a lossy link drops heartbeats and replies alike. Confirm therefore
+	// repeats its requests to a silent node, while a live one costs a single request.
 	if m.Suspected().Is(liveness.Overdue, liveness.Silent) && !peer.OtherRack {
 		found, err := network.Confirm(ctx, targets, suspicion)
 		return found, proof{spared: true}, err
