@@ -103,9 +103,13 @@ func (c *candidacy) waiting(view *state.View, planned, programmed bool) Waiting 
 		return Waiting{WaitingForPlan, "the VirtualServers have not been read yet"}
 	case !programmed:
 		return Waiting{WaitingForKernel, "VIPs are not in the kernel yet"}
+	// A new server gets no traffic before its first health result, so a takeover now would refuse its clients. The wait
+	// is limited, because one slow check must not leave all other VIPs without a standby.
 	case time.Since(c.plannedAt) < healthTimeout && c.plans.HealthPending():
 		return Waiting{WaitingForHealth, "real servers have no health check result yet"}
 	}
+	// The kernel of a director that was alone answers every request for the VIPs. If this director took over before
+	// that ends, two nodes would answer.
 	if node := c.answeringPeer(); node != "" {
 		return Waiting{WaitingForPeer, "the kernel of " + node + " still answers for the VIPs"}
 	}

@@ -145,6 +145,8 @@ func (d *Director) Run(ctx context.Context) {
 	wg.Go(func() { d.Plans.Run(ctx) })
 	wg.Go(func() { d.RouteCache.Run(ctx) })
 	wg.Go(func() {
+		// The checkpoint may be outdated, so the API server goes first. But a director that restarts during an outage
+		// must still check servers and announce.
 		if wakeup.Sleep(ctx, checkpointDelay) && d.restore() {
 			d.reevaluate()
 			d.recheckNode()
@@ -173,6 +175,7 @@ func (d *Director) load(ctx context.Context) {
 	if c == nil {
 		return
 	}
+	// These VIPs already belong to the pool, so probing for another owner would only delay the restart.
 	d.Plans.Exempt(c.Keys)
 	d.reported.CompareAndSwap(nil, new(d.checkpoints.LoadAddresses()))
 	if d.peers.Snapshot().Keys == nil {
@@ -214,7 +217,8 @@ func (d *Director) snapshot() checkpoint.Checkpoint {
 	pool := d.pool
 	s := d.session
 	list := d.peers.Snapshot().ListOrRestored()
-	// This lasts for at most checkpointDelay.
+	// A checkpoint that is saved before the plans are known would replace the complete one, which the next process may
+	// need. This state lasts for at most checkpointDelay.
 	awaitsPlans := d.restored != nil && !d.Plans.Planned(d.restored.Pool)
 	d.mu.Unlock()
 	if pool == nil {

@@ -60,6 +60,8 @@ func (s *session) run(ctx context.Context) (handedOver bool) {
 	s.Plans.Worker.Block(state.ErrPending)
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	// The handover starts when ctx ends. It needs the election, gossip and the announcer, so these get a context that
+	// outlives it.
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	// The electors must know which peers to wait for before their first decision.
@@ -75,6 +77,7 @@ func (s *session) run(ctx context.Context) (handedOver bool) {
 
 	<-ctx.Done()
 	drained := make(chan bool, 1)
+	// Routers and the successor both need time to react, so the two waits overlap.
 	go func() { drained <- s.bgpRoutes.Drain(running) }()
 	handedOver = s.elections.Yield(running)
 	return <-drained || handedOver
@@ -185,6 +188,8 @@ func (s *session) syncLoop(ctx context.Context, evaluated wakeup.Signal) {
 		lastAnswering bool
 	)
 	for evaluated.Await(ctx) {
+		// Goroutines have no priorities. During a takeover, this work would compete with the first announcements, for
+		// which the clients are waiting.
 		s.Urgent.Wait(ctx)
 		worker.SetAnswers(arming.Copies(s.env.View(), s.peerSet(), s.failStatic()))
 		worker.SetDirectorsKnown(directors.Sync(ctx))
@@ -218,6 +223,8 @@ func (s *session) onGossip() {
 
 func (s *session) onSuspicion() {
 	s.links.requestProbe()
+	// Another program may have damaged this standby's kernel since the last poll. Checking it during the probe repairs
+	// that before the traffic arrives.
 	s.cfg.MayTakeOver.Notify()
 }
 

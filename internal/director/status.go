@@ -112,6 +112,8 @@ func (s *session) describeRoles(view *state.View, status *conditions.DirectorOut
 	// with pods would count as adjacent.
 	status.RolePending = errors.Is(view.Host.Err, state.ErrPending)
 	for number, g := range view.Groups {
+		// A holder that has just restarted or stalled is inactive until it has read its Lease. Reporting that at once
+		// would show a failover that has not happened, so the Director keeps its previous status meanwhile.
 		pending := !g.PendingSince.IsZero() && time.Since(g.PendingSince) < pendingTimeout
 		staleLeader := g.Leader && view.Stale(g, s.env.Clock.Now())
 		status.RolePending = status.RolePending || pending || staleLeader
@@ -228,6 +230,8 @@ func (d *Director) Ready() error {
 	}
 	view := s.env.View()
 	active := slices.ContainsFunc(view.Groups, func(g *state.Group) bool { return g.Leader })
+	// Readiness must not depend on BGP sessions, although that could pace a rolling update. Directors of all versions
+	// take a pod that is not ready for a dead director. See docs/dev/design-bgp.md.
 	switch waiting := s.candidacy.result().waiting; {
 	case view.Host.Err != nil:
 		return view.Host.Err

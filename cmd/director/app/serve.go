@@ -73,6 +73,8 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	// The director reports its last role change after ctx has ended.
 	notifyCtx, stopNotifying := context.WithCancel(context.WithoutCancel(ctx))
 	group.Go(func() error { defer stopNotifying(); cluster.director.Run(ctx); return nil })
+	// The director above does not wait for these caches, so it elects and announces while the API server is
+	// unavailable.
 	group.Go(func() error { cluster.api.Run(ctx, log, cluster.cacheOptions, cluster.setup); return nil })
 	group.Go(func() error {
 		cluster.webhook.Run(notifyCtx)

@@ -47,6 +47,8 @@ func bfdIsUp(peer *api.Peer) bool {
 // needsNewSession reports whether a change ends the BGP session. GoBGP changes only timers and BFD in place.
 func needsNewSession(current, desired bgp.Neighbor) bool {
 	before, after := peerOf(current), peerOf(desired)
+	// All directors see the removal of BFD from a peer at the same time. If that ended their sessions, the router would
+	// lose every route.
 	after.Timers, after.Bfd = before.Timers, before.Bfd
 	return !reflect.DeepEqual(before, after)
 }

@@ -79,6 +79,8 @@ func (s *Speaker) setNeighbor(ctx context.Context, n bgp.Neighbor) (err error) {
 		s.history.add(n.Address)
 		peer := peerOf(n)
 		if n.RestartsGracefully() {
+			// This sets the Restart State and Forwarding State bits, without which BIRD removes the routes that it has
+			// kept when the session returns. They are true only if the kernel kept forwarding, so not after a reboot.
 			peer.GracefulRestart.LocalRestarting = s.restarted
 		}
 		err = s.server.AddPeer(ctx, &api.AddPeerRequest{Peer: peer})

@@ -54,6 +54,8 @@ func (t *vipTable) onARP(p ethernet.ARP, mac ethernet.MAC) reaction {
 		return out
 	}
 	if !p.SenderIP.IsUnspecified() {
+		// A standby records the requester too. After a takeover it sends that host a directed announcement, in case the
+		// host misses the broadcast.
 		out.requester = requester{vip: p.TargetIP, addr: p.SenderIP}
 		out.requesterMAC = p.SenderMAC
 	}

@@ -36,6 +36,8 @@ func (a *Announcer) Run(ctx context.Context) error {
 	timer := time.NewTimer(untilEvent)
 	defer timer.Stop()
 	for ctx.Err() == nil {
+		// Nothing is sent while the fence is stale. The channel is taken before that check, so that a decision in
+		// between still wakes this loop.
 		resumed := a.cfg.Fence.nextResume()
 		a.report(sockets.sync(a.takeSocketSpec(), a.cfg.Now()))
 		delay := a.sendNext(ctx, pacer, directed)
@@ -163,7 +165,10 @@ func (a *Announcer) sendScheduled(now time.Time, directed *directedQueue) error 
 	directed.clients.add(vip)
 	switch {
 	case a.schedule.pastBurst(vip):
+		// During the burst, the previous director may still answer, and would look like a conflict.
 		a.probeForConflict(vip)
+	// A switch that suppresses ARP hides the broadcast from clients on nodes, so each node gets a copy. That can take
+	// many seconds in a large cluster, and the API server's VIP goes first because every node uses it.
 	case vip == a.cfg.ControlPlane:
 		directed.controlPlane.add(vip)
 	case a.inSmallFamily(vip):

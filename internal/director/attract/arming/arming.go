@@ -142,6 +142,8 @@ func (a *Armer) Run(ctx context.Context) error {
 			a.publish(Status{})
 			continue
 		}
+		// After a stall, the roles may be outdated. Arming a VIP that a peer has taken would make this kernel compete
+		// with that peer, so the next decision comes first.
 		if !a.fresh() {
 			wakeup.Sleep(ctx, wakeup.Debounce)
 			a.changed.Signal.Notify()

@@ -69,15 +69,17 @@ func spreadMetric(reason penalty) uint32 {
 	return lastResort + uint32(reason)*step
 }
 
-// singleMetric is for VIPs that one director forwards. Their traffic follows the election, which has
-// already considered the penalties. A successor has a higher epoch, so it wins against the route of a
-// dead leader without waiting for the hold time. Standbys have distinct metrics, so that one of them
-// gets all traffic when the leader's process dies.
+// singleMetric is for VIPs that one director forwards. Their traffic follows the election, which has already considered
+// the penalties.
 func singleMetric(reason penalty, g *state.Group, node string) uint32 {
 	switch {
 	case g.Leader:
+		// A router keeps the route of a dead leader until the hold time ends. The successor has a higher epoch, so
+		// subtracting it makes the new route win at once.
 		return preferred - 1 - uint32(g.Decision.Epoch%(preferred-1))
 	case reason == fit:
+		// When the leader's process dies, the router falls back to the standbys. Equal metrics would divide the traffic
+		// among them, so the hash makes one of them the best.
 		return standby + hash(node)%step
 	default:
 		return spreadMetric(reason) + hash(node)%step
