@@ -54,6 +54,9 @@ type LeaseHolder struct {
 
 // Alive maintains the Alive condition of all Directors in the pool while the local director holds
 // the Lease of group 0. It writes each condition once per term, and then on changes.
+//
+// A director that loses power cannot correct its own status, and keeps showing itself as active. A second writer of
+// those fields would make a slow director indistinguishable from a dead one, so this is a separate condition.
 type Alive struct {
 	Client   client.Client
 	Node     string

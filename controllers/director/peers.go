@@ -201,6 +201,8 @@ func cordoned(node *corev1.Node) bool {
 	}
 	return slices.ContainsFunc(node.Spec.Taints, func(taint corev1.Taint) bool {
 		switch taint.Key {
+		// These taints show only that the kubelet is unhealthy or has lost the API server. The kernel may still
+		// forward, and the election has its own evidence of a dead node.
 		case corev1.TaintNodeNotReady, corev1.TaintNodeUnreachable:
 			return false
 		case autoscalerTaint:

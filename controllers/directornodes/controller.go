@@ -113,6 +113,8 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 		return reconcile.Result{}, err
 	}
 	unreported := slices.ContainsFunc(nodes.Items, func(node corev1.Node) bool { return isReady(&node) && len(networks[node.Name]) == 0 })
+	// Right after an installation, only some agents have reported their networks. An early choice would be limited to
+	// their nodes, so it waits for the others.
 	if choice.count > 0 && unreported && c.Now().Sub(c.started) < networksTimeout {
 		return reconcile.Result{RequeueAfter: retryInterval}, nil
 	}

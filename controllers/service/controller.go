@@ -85,6 +85,8 @@ func (c *Controller) Reconcile(ctx context.Context, request reconcile.Request) (
 	}
 	result, err := c.reconcile(ctx, request.NamespacedName)
 	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || apierrors.IsNotFound(err) || errors.Is(err, errStaleCache) {
+		// These errors only show that the cache is behind, as it often is after this controller's own writes. They are
+		// neither logged nor subject to a growing backoff.
 		return reconcile.Result{RequeueAfter: conflictRetryInterval}, nil
 	}
 	return result, err
@@ -103,13 +105,16 @@ func (c *Controller) reconcile(ctx context.Context, name types.NamespacedName) (
 	if err != nil {
 		return reconcile.Result{}, err
 	}
+	// Each step is one write, chosen from the stored state alone. A manager that dies between two steps therefore
+	// leaves nothing that the next one cannot finish.
 	for range maxSteps {
 		step, problems, err := c.planner.next(ctx, allocator, view.state(c))
 		if err != nil {
 			return reconcile.Result{}, err
 		}
 		if step.Action.Destructive() && !view.live {
-			// The cache may lack the Service, or its recreation.
+			// A stale cache may lack a Service that exists or was recreated. Acting on it would take an address that is
+			// in use, so the step is decided again from a live read.
 			if view, err = c.readLive(ctx, name); err != nil {
 				return reconcile.Result{}, err
 			}

@@ -98,6 +98,7 @@ func (p *planner) refresh(ctx context.Context, read func(context.Context) (ipam.
 
 // replan computes a plan from the cached Services. A request that is not nil replaces the cached one of its Service.
 func (p *planner) replan(ctx context.Context, allocator ipam.Allocator, own *ipam.Service) error {
+	// The flag is cleared before the Services are read, so that an event during the computation causes another plan.
 	p.outdated.Store(false)
 	var services corev1.ServiceList
 	if err := p.reader.List(ctx, &services, client.UnsafeDisableDeepCopy); err != nil {

@@ -54,6 +54,8 @@ func (c *Controller) writeClaim(ctx context.Context, view *serviceView, step dec
 			ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.AddressClaimName(step.Addr)},
 			Spec:       specOf(step.Addr, ipam.Claim{}.After(step.Step, view.name, c.Now())),
 		}
+		// The claim is named after its address. If two managers choose the same address, the API server therefore lets
+		// only one of them create it.
 		if err := c.Client.Create(ctx, created); err != nil {
 			return fmt.Errorf("creating the AddressClaim of %s for Service %s: %w", step.Addr, view.name, err)
 		}

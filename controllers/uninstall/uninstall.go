@@ -135,6 +135,8 @@ func (o Options) mark(ctx context.Context, uid string) error {
 		if pool.Annotations == nil {
 			pool.Annotations = map[string]string{}
 		}
+		// A pool that the user created outlives the uninstallation, and keeps this mark. The directors of a later
+		// installation have another DaemonSet, so the UID lets them ignore it.
 		pool.Annotations[v1alpha1.AnnotationRemoval] = uid
 		if err := o.Client.Patch(ctx, pool, client.MergeFrom(before)); client.IgnoreNotFound(err) != nil {
 			return fmt.Errorf("marking DirectorPool %s: %w", pool.Name, err)

@@ -178,6 +178,8 @@ func (p *Planner) planEach(ctx context.Context, site Site, keys []netstate.Key) 
 	}
 	p.complete = complete
 	if complete {
+		// After this call, the director removes the VIPs that have no plan. It must therefore wait until every input
+		// has synced, or a restart would take working VIPs down.
 		p.Director.Synced(site.Pool)
 	}
 	return reconcile.Result{}, nil
@@ -277,6 +279,8 @@ func (p *Planner) plan(ctx context.Context, site Site, key netstate.Key) (progre
 		return poolMissing, nil
 	case missing != 0:
 		p.complete = false
+		// Pods and EndpointSlices take most of the memory, so they are watched only once a VirtualServer needs them. A
+		// plan from the empty cache would remove all real servers.
 		return waiting, p.watchWorkloads(missing)
 	}
 	result := storedPlan{versions: versionsOf(s.VirtualServers)}

@@ -99,6 +99,8 @@ func (r *Reporter) schedule(vs *v1alpha1.VirtualServer, desired v1alpha1.Virtual
 	case urgency == conditions.UrgencyLow:
 		due = before.written.Add(relaxedInterval)
 	case conditions.Routine(vs.Status, desired):
+		// A rollout changes the status for every pod, and every agent receives every write. Such changes are therefore
+		// collected. Any other change is written without this wait, and includes them.
 		before.routineSince = cmp.Or(before.routineSince, r.Now())
 		due = before.routineSince.Add(relaxedInterval)
 	}

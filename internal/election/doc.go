@@ -1,5 +1,5 @@
 // Package election decides which director announces the VIPs of a group. docs/concepts/failover.md
-// describes the behavior, and docs/dev/design-election.md the exact rules and their reasons.
+// describes the behavior, and docs/dev/design-election.md the invariants and the limits.
 //
 // Start with [Decide], a pure function from a [View] to a [Decision]. It has one method for each
 // state of the group's Lease, and delegates narrower questions:

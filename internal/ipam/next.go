@@ -85,6 +85,7 @@ func (a Allocator) Next(s State, plan Plan) (Step, []Problem) {
 	held := a.HeldBy(s.Name)
 	if s.Service == nil {
 		if len(s.Published) > 0 {
+			// The address leaves the status before it is released, so that two Services never show it at once.
 			return Step{Action: Publish}, nil
 		}
 		return s.releaseStep(slices.Concat(held, slices.Collect(maps.Keys(s.Servers)))), nil
@@ -103,9 +104,13 @@ func (a Allocator) Next(s State, plan Plan) (Step, []Problem) {
 			return Step{Action: Take, Addr: addr, Pool: a.Claims[addr].Pool, Holder: holder}, problems
 		}
 	}
+	// The claims come first, because directors accept a generated VirtualServer only if the AddressClaim names its
+	// Service.
 	if step := a.serverStep(s, desired); step.Action != Nothing {
 		return step, problems
 	}
+	// Clients use an address as soon as it is in the status, so it is published only when a director announces it. The
+	// annotation precedes the status, so that a backup has every address that clients may know.
 	published := s.toPublish(desired, held)
 	if recorded := s.toRecord(published); !slices.Equal(recorded, sortedUnique(s.Recorded)) {
 		return Step{Action: Record, Addresses: recorded}, problems
@@ -118,6 +123,7 @@ func (a Allocator) Next(s State, plan Plan) (Step, []Problem) {
 	if step := s.formerServerStep(published); step.Action != Nothing {
 		return step, problems
 	}
+	// An old address is released last, when the status no longer sends clients to it.
 	surplus := slices.DeleteFunc(slices.Concat(held, slices.Collect(maps.Keys(s.Servers))), func(addr netip.Addr) bool {
 		return slices.Contains(desired, addr) || slices.Contains(published, addr)
 	})
@@ -280,6 +286,7 @@ func (s State) releaseStep(addrs []netip.Addr) Step {
 	}
 	addr := slices.MinFunc(addrs, netip.Addr.Compare)
 	if _, exists := s.Servers[addr]; exists {
+		// Another Service can take the address as soon as it is released, so its VirtualServer must be gone by then.
 		return Step{Action: DeleteServer, Addr: addr}
 	}
 	return Step{Action: Release, Addr: addr, Reserve: s.Service.reserves(addr)}

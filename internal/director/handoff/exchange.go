@@ -129,6 +129,8 @@ func (e *exchange) receive(from netip.Addr, note syncwire.Note, channel syncwire
 func (e *exchange) request() {
 	view, holders := e.env.View(), e.holders()
 	noCarrier := view.Primary().Observed && !view.Primary().Running
+	// Sync messages are not acknowledged, so those of an outage are lost, and an idle connection gets no other. Only a
+	// new transfer closes that gap.
 	if e.outages.ended(e.env.Peers().Gossip) || noCarrier {
 		e.restart(allGroups)
 	}

@@ -113,10 +113,12 @@ func (h syncHost) Role(vip netip.Addr) staleflows.Role {
 
 func (h syncHost) HasPeers() bool { return len(h.env.Peers().List) > 0 }
 
-// Authoritative waits for the last messages of a group's previous director.
+// Authoritative implements bulksync.Source.
 func (h syncHost) Authoritative() (groups uint32) {
 	view := h.env.View()
 	for number, g := range view.Groups {
+		// Right after a move, the last records of the previous director are still on their way. Until they have
+		// arrived, this table may be older than a standby's, and sending it could end live connections.
 		if h.leads(view, g) && time.Since(g.Since) >= SyncDelay && h.Programmed() {
 			groups |= 1 << number
 		}

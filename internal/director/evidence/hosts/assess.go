@@ -80,6 +80,8 @@ func Assess(e Evidence) Assessment {
 		a.Alive = true
 		a.Delivers = e.Rules == InPlace
 	case Silent:
+		// A dead host behind a switch that answers ARP for it looks like a live host with a new firewall rule. Only
+		// another director or the kubelet's Lease tells them apart.
 		a.Alive = e.AnswersPeer || e.LeaseRenewed
 		// A live host whose address resolves has a firewall, which also keeps it from proving its rules.
 		// Behind a router, the path may be broken instead.

@@ -162,6 +162,8 @@ func (c *CutOff) successors(cutOff []netip.Addr, unserved map[netip.Addr]Reach, 
 			}
 		}
 		for vip := range c.index.hosts {
+			// The whole group moves at once. A peer that lacks a VIP which works here would only trade one outage for
+			// another.
 			if _, failing := unserved[vip]; !failing && !peer.serves(vip) {
 				delete(better, view.GroupOf(vip))
 			}

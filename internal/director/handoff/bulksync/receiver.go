@@ -154,7 +154,8 @@ func (g *group) restart(now time.Time) {
 	case g.requesting() && g.ended < neededPasses:
 		g.whole = 0
 	case g.requesting():
-		// Starting over after each flap would soon use up maxPasses. Of the two passes that are then needed, one starts after this call.
+		// A flapping check restarts the transfer again and again, and starting over each time would use up maxPasses.
+		// Two more passes suffice, because at least one of them begins after this call.
 		g.whole = min(g.whole, neededPasses-2)
 	default:
 		g.whole = 0

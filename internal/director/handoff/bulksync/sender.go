@@ -136,6 +136,8 @@ func (p *pass) run(ctx context.Context) error {
 
 // sendEntries sends what has just been read, so that the kernel's own message about a later change arrives after it.
 func (p *pass) sendEntries(entries []syncwire.Record) error {
+	// A pass takes seconds, and the group may move meanwhile. This table would then be stale, so the role is checked
+	// for each read.
 	p.note.Groups &= p.wanted()
 	if p.note.Groups == 0 {
 		return errUnwanted
