@@ -113,8 +113,8 @@ func (c *Controller) reconcile(ctx context.Context, name types.NamespacedName) (
 			return reconcile.Result{}, err
 		}
 		if step.Action.Destructive() && !view.live {
-			// A stale cache may lack a Service that exists or was recreated. Acting on it would take an address that is
-			// in use, so the step is decided again from a live read.
+			// A stale cache may lack a Service that exists or was recreated. Acting on it would release an address that
+			// is in use, so the step is decided again from a live read.
 			if view, err = c.readLive(ctx, name); err != nil {
 				return reconcile.Result{}, err
 			}

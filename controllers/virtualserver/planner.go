@@ -279,8 +279,8 @@ func (p *Planner) plan(ctx context.Context, site Site, key netstate.Key) (progre
 		return poolMissing, nil
 	case missing != 0:
 		p.complete = false
-		// Pods and EndpointSlices take most of the memory, so they are watched only once a VirtualServer needs them. A
-		// plan from the empty cache would remove all real servers.
+		// Pods and EndpointSlices are costly to cache, so they are watched only once a VirtualServer needs them. Until
+		// they have synced, a plan would lack their real servers and remove those from the kernel.
 		return waiting, p.watchWorkloads(missing)
 	}
 	result := storedPlan{versions: versionsOf(s.VirtualServers)}

@@ -223,8 +223,8 @@ func (s *session) onGossip() {
 
 func (s *session) onSuspicion() {
 	s.links.requestProbe()
-	// Another program may have damaged this standby's kernel since the last poll. Checking it during the probe repairs
-	// that before the traffic arrives.
+	// Another program may have damaged this standby's kernel since the last poll, and traffic may be about to arrive.
+	// An early poll repairs the damage, or keeps the standby from taking over if it cannot.
 	s.cfg.MayTakeOver.Notify()
 }
 

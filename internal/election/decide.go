@@ -125,8 +125,8 @@ func (v *View) decideVacant() Decision {
 	case v.Self.Terminating:
 		return Decision{Reason: Leaving}
 	case v.stillActive() && !v.outclaimed():
-		// This director announces and has named no successor, so someone else has cleared the Lease. Taking it back
-		// keeps the VIPs where they are.
+		// This director still announces and is not handing over, as when a user has cleared the Lease. It goes ahead of
+		// its rank, which keeps the VIPs where they are.
 		return Decision{Announce: true, Write: Acquire, Reason: Reclaiming}
 	case !v.Self.Candidate || v.PeerReports.claimAbove(v.Lease.Epoch):
 		return Decision{Reason: Vacant}
