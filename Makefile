@@ -362,7 +362,7 @@ e2e-kubernetes: ## Run the load balancer specs of Kubernetes, and write the resu
 
 .PHONY: bench-datapath
 bench-datapath: ## Compare the cost per packet and connection with bare IPVS, keepalived, kube-proxy and HAProxy.
-	@$(GO) run ./hack/bench/datapath --docs docs/dev/benchmarks.md
+	@$(GO) run ./hack/bench/datapath
 	@$(GO) run ./hack/bench/datapath --docs docs/dev/benchmarks.md --egress
 
 .PHONY: bench-http

@@ -31,23 +31,19 @@ func TestReferenceIsUpToDate(t *testing.T) {
 func TestReferenceRendersEachSchemaFeature(t *testing.T) {
 	text := reference(t)
 	for feature, want := range map[string]string{
-		"default":           "| `spec.healthChecks[].interval` | string, default `2s` |",
-		"bounds":            "| `spec.ports[].port` | integer, 1-65535, **required** |",
-		"enum":              "| `spec.guard` | `Enabled` `Disabled`, default `Enabled` |",
-		"list":              "| `spec.addresses` | list of string, 1-16, **required** |",
+		"default":           "\n- **`spec.healthChecks[].interval`** (string, default `2s`): ",
+		"bounds":            "**`spec.ports[].port`** (integer, 1-65535, required)",
+		"enum":              "**`spec.guard`** (`Enabled` or `Disabled`, default `Enabled`)",
+		"list":              "**`spec.addresses`** (list of string, 1-16, required)",
 		"list element rule": "*must be A:B with numbers",
 		"address format":    "Format: [IP address](#ip-address).",
 		"rule of a spec":    "\n- *nat requires forwardingMethod NAT.*\n",
 		"object rule":       "Rule: metadata.name must equal spec.nodeName.",
-		"Kubernetes type":   "| `spec.nodeSelector` | LabelSelector, **required** |",
+		"Kubernetes type":   "**`spec.nodeSelector`** (LabelSelector, required)",
+		"order of kinds":    "in each status.\n\n## VirtualServer\n",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%s is missing: %s", feature, want)
-		}
-	}
-	for line := range strings.Lines(text) {
-		if strings.HasPrefix(line, "| `") && strings.Count(line, "|")-strings.Count(line, `\|`) > 4 {
-			t.Errorf("too many columns: %s", line)
 		}
 	}
 }

@@ -65,7 +65,7 @@ type page struct {
 func render(definitions []apiextensionsv1.CustomResourceDefinition) string {
 	out := &page{formatRules: map[string][]string{}}
 	out.WriteString(header)
-	for _, definition := range definitions {
+	for _, definition := range usersKindsFirst(definitions) {
 		for _, version := range definition.Spec.Versions {
 			kind(out, definition, version)
 		}
@@ -76,6 +76,14 @@ func render(definitions []apiextensionsv1.CustomResourceDefinition) string {
 		list(out, out.formatRules[format.name])
 	}
 	return out.String()
+}
+
+// usersKindsFirst returns the definitions with the kinds that users write at the front.
+func usersKindsFirst(definitions []apiextensionsv1.CustomResourceDefinition) []apiextensionsv1.CustomResourceDefinition {
+	rank := map[string]int{"VirtualServer": -2, "DirectorPool": -1}
+	return slices.SortedStableFunc(slices.Values(definitions), func(a, b apiextensionsv1.CustomResourceDefinition) int {
+		return rank[a.Spec.Names.Kind] - rank[b.Spec.Names.Kind]
+	})
 }
 
 func kind(out *page, definition apiextensionsv1.CustomResourceDefinition, version apiextensionsv1.CustomResourceDefinitionVersion) {
@@ -94,12 +102,12 @@ func kind(out *page, definition apiextensionsv1.CustomResourceDefinition, versio
 	}
 }
 
-// section writes the table of a spec or a status. The object's own rules follow the table, because
-// they can be too many for a cell.
+// section lists the fields of a spec or a status. A table would not fit a phone's screen. The object's
+// own rules follow the list, because they can be too many for one item.
 func section(out *page, kindName string, at entry) {
 	rules := italics(at.field.XValidations)
 	at.field.XValidations = nil
-	fmt.Fprintf(out, "\n### %s %s\n\n| Field | Type | Description |\n|---|---|---|\n", kindName, at.path)
+	fmt.Fprintf(out, "\n### %s %s\n\n", kindName, at.path)
 	fields(out, at)
 	if len(rules) > 0 {
 		fmt.Fprintf(out, "\nThe API server also validates `%s` as a whole:\n\n", at.path)
@@ -141,9 +149,9 @@ func children(path string, object schema) []entry {
 	return found
 }
 
-// fields writes a table row for a field and, recursively, for its children.
+// fields writes a list item for a field and, recursively, for its children.
 func fields(out *page, at entry) {
-	row(out, at)
+	item(out, at)
 	path, object := at.path, at.field
 	if object.Items != nil && object.Items.Schema != nil {
 		path, object = path+"[]", *object.Items.Schema
@@ -156,13 +164,13 @@ func fields(out *page, at entry) {
 	}
 }
 
-func row(out *page, at entry) {
+func item(out *page, at entry) {
 	parts := slices.Concat(
 		[]string{escape(at.field.Description)},
 		out.rulesOrLink(at.field.XValidations),
 		out.rulesOrLink(elementRules(at.field)),
 	)
-	fmt.Fprintf(out, "| `%s` | %s | %s |\n", at.path, summary(at), strings.Join(parts, " "))
+	fmt.Fprintf(out, "- **`%s`** (%s): %s\n", at.path, summary(at), strings.Join(parts, " "))
 }
 
 // rulesOrLink returns a link if the rules are exactly those of an address format, and otherwise
@@ -207,7 +215,7 @@ func summary(at entry) string {
 		parts = append(parts, bounds)
 	}
 	if at.required {
-		parts = append(parts, "**required**")
+		parts = append(parts, "required")
 	}
 	if value := at.field.Default; value != nil && string(value.Raw) != "{}" {
 		parts = append(parts, "default `"+plain(value.Raw)+"`")
@@ -226,7 +234,7 @@ func typeOf(field schema) string {
 		for _, choice := range field.Enum {
 			choices = append(choices, "`"+plain(choice.Raw)+"`")
 		}
-		return strings.Join(choices, " ")
+		return strings.Join(choices, " or ")
 	case field.Format == "date-time":
 		return "time"
 	case field.XIntOrString:
@@ -258,7 +266,7 @@ func plain(raw []byte) string {
 	return string(raw)
 }
 
-// escape makes text safe for a Markdown table cell.
+// escape makes text safe for one line of Markdown.
 func escape(text string) string {
-	return strings.NewReplacer("\n", " ", "|", `\|`, "<", "&lt;").Replace(strings.TrimSpace(text))
+	return strings.NewReplacer("\n", " ", "<", "&lt;").Replace(strings.TrimSpace(text))
 }

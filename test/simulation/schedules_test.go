@@ -104,7 +104,7 @@ func TestSavedSchedules(t *testing.T) {
 	}
 }
 
-// TestLimitsCanBeRead only parses the schedules of docs/dev/simulation.md, because they exceed an invariant.
+// TestLimitsCanBeRead only parses the schedules in testdata/limits, because they exceed an invariant.
 func TestLimitsCanBeRead(t *testing.T) {
 	files, _ := filepath.Glob("testdata/limits/*.txt")
 	if len(files) == 0 {

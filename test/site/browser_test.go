@@ -89,16 +89,28 @@ func drive[Result any](t *testing.T, function string, arguments ...string) (resu
 	return result
 }
 
-func TestPagesOnAPhone(t *testing.T) {
+func TestPagesFitTheScreen(t *testing.T) {
+	type layout struct {
+		Diagrams, Overflow int
+		Clipped            []string
+	}
 	all := pages(t)
-	got := drive[map[string]struct{ Diagrams, Overflow int }](t, "inspect", slices.Sorted(maps.Keys(all))...)
-	for path, page := range all {
-		if want := len(regexp.MustCompile("(?m)^ *```mermaid").FindAllString(page.markdown, -1)); got[path].Diagrams != want {
-			t.Errorf("%s shows %d diagrams, want %d", path, got[path].Diagrams, want)
-		}
-		if got[path].Overflow > 0 {
-			t.Errorf("%s scrolls sideways by %d pixels", path, got[path].Overflow)
-		}
+	for screen, width := range map[string]string{"phone": "360", "desktop": "1366"} {
+		t.Run(screen, func(t *testing.T) {
+			got := drive[map[string]layout](t, "inspect", append([]string{width}, slices.Sorted(maps.Keys(all))...)...)
+			for path, page := range all {
+				if want := len(regexp.MustCompile("(?m)^ *```mermaid").FindAllString(page.markdown, -1)); got[path].Diagrams != want {
+					t.Errorf("%s shows %d diagrams, want %d", path, got[path].Diagrams, want)
+				}
+				if got[path].Overflow > 0 {
+					t.Errorf("%s scrolls sideways by %d pixels", path, got[path].Overflow)
+				}
+				// The developers' pages have the benchmarks' wide tables, which may scroll.
+				if len(got[path].Clipped) > 0 && !strings.Contains(path, "/dev/") {
+					t.Errorf("%s cuts off the tables %q", path, got[path].Clipped)
+				}
+			}
+		})
 	}
 }
 
@@ -110,10 +122,17 @@ func TestMenuOnAPhone(t *testing.T) {
 	}
 }
 
-func TestSearchForReboot(t *testing.T) {
-	want := *base + "guides/node-maintenance.html"
-	got := drive[[]string](t, "search", *base, "reboot")
-	if !slices.Contains(got[:min(3, len(got))], want) {
-		t.Errorf("want %s among the first three results, got %q", want, got)
+func TestSearchFindsTheRightPageFirst(t *testing.T) {
+	for text, page := range map[string]string{
+		"reboot":       "guides/node-maintenance.html",
+		"firewall":     "guides/install.html",
+		"static ip":    "guides/services.html",
+		"pending":      "troubleshooting.html",
+		"AddressInUse": "reference/conditions.html",
+		"NotPrepared":  "reference/conditions.html",
+	} {
+		if got := drive[[]string](t, "search", *base, text); got[0] != *base+page {
+			t.Errorf("a search for %q: want %s first, got %q", text, page, got)
+		}
 	}
 }
