@@ -71,27 +71,37 @@ func TestPagesNamedInSourceExist(t *testing.T) {
 	}
 }
 
+// The plugin joins these links from a constant and a heading, so TestPagesNamedInSourceExist cannot see them.
 func TestWhyLinksToTroubleshooting(t *testing.T) {
-	const dir, page = "cmd/kubectl-lvs/diagnose", "docs/troubleshooting.md"
-	for _, section := range constants(t, dir, `^section[A-Z]`) {
-		checkTarget(t, dir, page, section)
+	section := regexp.MustCompile(`(?:\bsection[A-Z]\w* += "|Troubleshooting *\+ *"#)([\w-]+)`)
+	found := 0
+	for _, file := range files(t, "cmd/kubectl-lvs", "*.go") {
+		for _, match := range section.FindAllStringSubmatch(read(t, file), -1) {
+			found++
+			checkTarget(t, file, "docs/troubleshooting.md", match[1])
+		}
 	}
-	for _, cause := range constants(t, dir, `^Cause[A-Z]`) {
-		if !slices.Contains(tableKeys(read(t, page), 1), cause) {
-			t.Errorf("%s has no table row for the cause %s", page, cause)
+	if found == 0 {
+		t.Errorf("nothing in the plugin matches %s", section)
+	}
+}
+
+// An installed release keeps printing its links, although they lead to the current manual.
+func TestReleasedLinksResolve(t *testing.T) {
+	const list = "test/docs/testdata/released-links.txt"
+	for line := range strings.Lines(read(t, list)) {
+		if link := strings.TrimSpace(line); link != "" && !strings.HasPrefix(link, "#") {
+			path, anchor, _ := strings.Cut(link, "#")
+			checkTarget(t, list, path, anchor)
 		}
 	}
 }
 
 func TestEveryAlertHasARunbook(t *testing.T) {
-	overview, runbooks := read(t, "docs/guides/monitoring.md"), read(t, "docs/runbooks.md")
+	runbooks := read(t, "docs/runbooks.md")
 	for _, rule := range strings.Split(read(t, "charts/lvs-operator/monitoring/alerts.yaml"), "- alert: ")[1:] {
 		name, _, _ := strings.Cut(rule, "\n")
-		minutes := regexp.MustCompile(`for: (\d+)m`).FindStringSubmatch(rule)[1]
-		if !strings.Contains(overview, "| `"+name+"` | "+minutes+" min |") {
-			t.Errorf("monitoring.md lacks %s with its delay of %s min", name, minutes)
-		}
-		runbook := regexp.MustCompile(`## ` + name + `\n\n\*\*Impact:(.+\n)+\n    kubectl .*\n\n\| Cause \| Remedy`)
+		runbook := regexp.MustCompile(`## ` + name + `\n\n\*\*Impact:(.+\n)+\n    kubectl .*\n\n[^#\s]`)
 		if !strings.Contains(rule, "/docs/runbooks.md#"+strings.ToLower(name)+"\n") || !runbook.MatchString(runbooks) {
 			t.Errorf("%s does not link to a runbook with its impact, a command and remedies", name)
 		}

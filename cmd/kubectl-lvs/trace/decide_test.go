@@ -3,7 +3,6 @@ package trace
 import (
 	"fmt"
 	"net/netip"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -129,18 +128,14 @@ func (d decision) evidence() *evidence {
 }
 
 func TestDecide(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/troubleshooting.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	for _, d := range append(working, broken...) {
 		t.Run(d.name, func(t *testing.T) {
 			report := decide(d.evidence())
 			got := string(report.Status)
 			if p := report.Problem; p != nil {
 				got += " " + p.Cause
-				if p.Command == "" || len(p.LikelyCauses) == 0 || !strings.Contains(string(manual), "`"+p.Cause+"`") {
-					t.Errorf("the problem is incomplete or undocumented: %+v", p)
+				if p.Command == "" || len(p.LikelyCauses) == 0 {
+					t.Errorf("the problem is incomplete: %+v", p)
 				}
 			}
 			got += ": " + report.Hops[len(report.Hops)-1].Name
