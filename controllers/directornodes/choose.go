@@ -82,6 +82,7 @@ func (c choice) nextByCount(nodes []corev1.Node) (label, unlabel *corev1.Node) {
 	if addition == nil && allowsStandby {
 		addition = c.standbyAddition(working, others)
 	}
+	// Additions come before removals, so that a replacement is running before the director that it replaces is stopped.
 	if addition != nil {
 		return addition, nil
 	}

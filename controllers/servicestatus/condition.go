@@ -109,6 +109,8 @@ func addressResult(address *metav1.Condition) metav1.Condition {
 // underlying reason.
 func serverResult(vs *v1alpha1.VirtualServer) metav1.Condition {
 	reported := meta.FindStatusCondition(vs.Status.Conditions, v1alpha1.ConditionReady)
+	// After an edit, the status describes the previous spec until a director writes it again. Passing it on would call
+	// the Service ready before the edit has taken effect.
 	if reported == nil || reported.ObservedGeneration != vs.Generation {
 		return pending(fmt.Sprintf("no director has reported on the current spec of VirtualServer %s", vs.Name))
 	}

@@ -167,6 +167,8 @@ func (c *Cluster) podChanged(ctx context.Context, before, after *corev1.Pod) Key
 	keys := Keys{}
 	c.addForPod(ctx, keys, cmp.Or(after, before))
 	if before != nil && after != nil && !maps.Equal(before.Labels, after.Labels) {
+		// The new labels no longer lead to a VirtualServer that the pod has just left, so the old ones are looked up
+		// too.
 		c.Servers.addForSelectedPod(keys, before)
 	}
 	return keys

@@ -30,6 +30,8 @@ func Faults(view *state.View, others []peers.Peer, silence func(link string) sta
 	for _, key := range keys() {
 		addresses = append(addresses, key.Addr)
 	}
+	// A fault can move the VIPs to another director. That would gain nothing for a network on which the pool has no
+	// address.
 	return slices.DeleteFunc(faults, func(f state.Fault) bool {
 		return !slices.ContainsFunc(addresses, func(addr netip.Addr) bool { return f.Affects(addr, p) })
 	})

@@ -223,6 +223,7 @@ func (p *Preparer) prepare(ctx context.Context, pool state.Pool) (kernel.Facts, 
 	if err := p.cfg.Kernel.Prepare(ctx, node); err != nil {
 		return facts, fmt.Errorf("preparing the node: %w", err)
 	}
+	// While plans are missing or a server drains, a route that no plan names may still carry connections.
 	if p.cfg.Plans.Settled(pool.Name) {
 		p.cfg.Plans.PruneRoutes(ctx)
 	}

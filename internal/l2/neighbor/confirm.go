@@ -93,6 +93,8 @@ func (s Suspicion) requests(step int, targets []netip.Addr, found Result) []neti
 		return nil
 	}
 	answered := func(target netip.Addr) bool { return len(found.Answers[target]) > 0 }
+	// Most suspicions are only a late heartbeat, and switches limit the rate of ARP. The reference hosts and the
+	// repetitions therefore wait until the suspect has missed its first request.
 	silent := step > 0 && !slices.ContainsFunc(s.Suspect, answered)
 	var suspect, others []netip.Addr
 	for _, target := range targets {

@@ -80,7 +80,8 @@ func (e *Exchange) Sync() {
 	leads := func(vip netip.Addr) bool { return view.Groups[view.GroupOf(vip)].Leader }
 	e.gossip.PublishHealth(slices.DeleteFunc(e.own(), func(r gossip.HealthReport) bool { return !leads(r.Service.VIP) }))
 
-	// A report lasts until it is replaced or expires.
+	// A takeover or a lost message must not change the table at once. A report therefore stays until it is replaced or
+	// expires, even if its author is no longer the leader.
 	before := e.current()
 	next := map[gossip.Service]report{}
 	now := e.env.Clock.Now()
