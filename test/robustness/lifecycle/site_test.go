@@ -270,9 +270,9 @@ func (s *site) awaitSynced() {
 	}
 }
 
-// These are docs/guides/backup.md and docs/guides/node-maintenance.md in the guest.
+// These are docs/guides/uninstall.md and docs/guides/node-maintenance.md in the guest.
 const (
-	backupGuide      = network.BinDir + "/guides/backup.md"
+	backupGuide      = network.BinDir + "/guides/uninstall.md"
 	maintenanceGuide = network.BinDir + "/guides/node-maintenance.md"
 )
 
