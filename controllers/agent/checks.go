@@ -27,6 +27,8 @@ func (c *podChecks) update(scheduler Health, probes map[health.Probe]string, pas
 		return false
 	}
 	c.running = probes
+	// The previous agent was probably forwarding to these pods, but its results are lost. A pod that appears later
+	// has had no traffic yet, and can wait for its first result.
 	if !pastStartup {
 		c.presumedUp = probes
 	}

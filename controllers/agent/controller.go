@@ -109,6 +109,8 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 	}
 	state.outcome.Addresses, state.outcome.Now = in.addresses, c.Now()
 	state.outcome.Namespaces, state.namespacesKnown = c.Agent.ManagedNamespaces()
+	// The status is written even if a step above has failed. It lists only what is in the kernel, and directors
+	// need it to avoid the pods that are affected.
 	writeErr := statusWriter{client: c.Client, events: c.Events, node: c.Node}.write(ctx, state)
 	if writeErr == nil {
 		// Directors learn of a pod from the status, so it is written before the pod becomes ready.

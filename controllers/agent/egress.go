@@ -171,8 +171,10 @@ func (in *inputs) readAPIServers(ctx context.Context, reader client.Reader) erro
 	return nil
 }
 
-// reports returns the applied reports with the results of the node's own tests, sorted. Those tests pass a reverse path
-// filter, because their packets do not come from a remote server.
+// reports returns the applied reports with the results of the node's own tests, sorted.
+//
+// The node's probes come from the node itself, so they pass a reverse path filter that drops the replies of remote
+// servers. Such a filter is therefore looked up in the firewall, and passed in filters.
 func (e *Egress) reports(filters map[types.NamespacedName]string) (reports []v1alpha1.NodeEgress) {
 	for name, report := range e.applied {
 		if report.Reason == "" && filters[name] != "" {

@@ -149,6 +149,8 @@ func activePeers(directors []v1alpha1.Director, pool *v1alpha1.DirectorPool, nod
 			active = append(active, addressesLike(d, vip)...)
 		}
 	}
+	// The VIP is a local address on a standby, whose own guard would return the agent's probe. Only there must the
+	// probe be sent to the active director explicitly, to test the path that replies take.
 	if !isStandby {
 		return nil
 	}

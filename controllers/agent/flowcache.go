@@ -64,6 +64,8 @@ func addCacheable(services map[flowcache.Service]bool, vs *v1alpha1.VirtualServe
 			if protocol, supported := protocols[p.Protocol]; supported {
 				ports := netstate.PortRange{Protocol: protocol, First: uint16(p.Port), Last: uint16(max(p.Port, p.EndPort))}
 				service := flowcache.Service{VIP: vip, Ports: ports, NAT: method == v1alpha1.ForwardingMethodNAT}
+				// Conntrack would miss the sequence numbers and resets of a cached TCP connection, and keep its
+				// entry long after the end. Only a director forwards TCP without conntrack.
 				services[service] = vs.Spec.FlowCache != v1alpha1.FlowCacheDisabled && (directed || protocol == netstate.UDP)
 			}
 		}

@@ -215,6 +215,8 @@ func (f *Forwarder) monitor(ctx context.Context, hop netstate.LastHop, outgoing 
 		f.monitors.cilium.poll(ctx, f.Live, f.Now())
 		f.monitors.conntrack.poll(ctx, f.Connections, f.Now())
 	} else {
+		// Without services, no reply can end an earlier series of unanswered connections. It is forgotten, or the
+		// status would keep reporting it.
 		f.monitors.conntrack = conntrackMonitor{}
 	}
 	return wait
@@ -255,6 +257,8 @@ func (f *Forwarder) prepareRoutes(ctx context.Context, in *inputs, hop *netstate
 	}
 	hop.Tunneled, tunnelErr = f.Tunnels.Prepare(ctx, tunneled, senders)
 	var networks []netip.Prefix
+	// The agent runs on every node. One that has neither services nor egress gets no networks, so that its routes
+	// stay untouched.
 	if len(hop.Delivered)+len(f.Egress.grants) > 0 {
 		networks = in.directorNetworks()
 		hop.Bridged = in.podAddressesIn(networks)

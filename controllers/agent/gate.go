@@ -57,6 +57,8 @@ func (g *gateWriter) write(ctx context.Context, in *inputs, pod *corev1.Pod, des
 		state.Selection = conditions.Selected
 	}
 	after := conditions.PodGate(state)
+	// A new pod that no EndpointSlice lists yet seems to need no VIP, which would open its gate too early. Ruling
+	// that out needs a request to the API server, so it is done only when the gate is about to open.
 	if after.Status == corev1.ConditionTrue && (before == nil || before.Status != corev1.ConditionTrue) {
 		service, err := g.pendingService(ctx, in, pod)
 		if err != nil {

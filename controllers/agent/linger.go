@@ -43,6 +43,8 @@ func (l *lingerTracker) buildTable(
 		l.ports.Set(service, applied.Ports[service])
 	}
 	maps.DeleteFunc(l.servers, func(_ types.NamespacedName, since time.Time) bool { return now.Sub(since) >= maxDirectorLag })
+	// A new service may have a port range that includes a lingering port. The kernel would reject a table with
+	// both, so the lingering service ends early.
 	maps.DeleteFunc(l.services, func(service netstate.ServiceKey, since time.Time) bool {
 		return now.Sub(since) >= maxDirectorLag || next.Overlaps(service, l.ports)
 	})
@@ -55,6 +57,8 @@ func (l *lingerTracker) buildTable(
 	wasTunneled := l.tunneled
 	l.tunneled = maps.Clone(next.Tunneled)
 	for service, since := range l.services {
+		// A node without any rule for the VIP would route these packets back to the director. A service that is
+		// delivered but has no pod drops or resets them instead.
 		hop.Delivered[service] = netstate.Present{}
 		hop.Ports.Set(service, l.ports[service])
 		wait = soonest(wait, maxDirectorLag-now.Sub(since))

@@ -23,9 +23,12 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
-// A local client's UDP flow to a pod of another node stays while that pod serves. The cache therefore has the addresses of
-// those pods, separated by spaces, in two annotations of each EndpointSlice with a UDP port. Endpoints would take ten
-// times the memory. The API server rejects these keys, so no tenant can set them.
+// A local client can have a UDP flow to a pod of another node, which the agent must delete when that pod stops
+// serving. It therefore needs the addresses of remote pods, but caching their endpoints would take ten times the
+// memory.
+//
+// The cache instead keeps the addresses, separated by spaces, in two annotations of each EndpointSlice with a UDP
+// port. The API server rejects these keys, so no tenant can set them.
 const (
 	readyElsewhere       = "ready elsewhere"
 	terminatingElsewhere = "terminating elsewhere"

@@ -30,7 +30,8 @@ func (r *serviceRemovals) delay(
 	if !r.guard.Pending() {
 		r.since = now
 	}
-	// Directors need a moment to stop sending to a pod that has left its Service.
+	// A pod that has left its Service is a real change, and needs no confirmation. Directors need a moment to stop
+	// sending to it, however, so it stays for the first BatchWindow.
 	keepUnselected := now.Sub(r.since) < removal.BatchWindow
 	kept := in.survivors(applied, *next, keepUnselected)
 	removed := pendingRemovals[netstate.ServiceKey]{

@@ -34,7 +34,8 @@ func (v *vacancyTracker) update(in *inputs, next nodeplan.Plan, now time.Time) m
 	}
 	tenancies := *v
 	for key, e := range next.Endpoints {
-		// The node's kernel finishes the connections of a pod in its own network namespace.
+		// A deleted pod's address can pass to another pod, which must not get its connections. A pod in the host
+		// network has the node's address, and the node's kernel finishes its connections, so it is not tracked.
 		if at, isPod := in.index.byUID[e.PodUID]; isPod && !in.planPods[at].HostNetwork {
 			tenancies[servicePod{key.Service, key.Addr}] = tenancy{pod: e.PodUID}
 		}

@@ -62,6 +62,8 @@ func (s *Scheduler) newRunner(probe Probe, predecessor *runner) *runner {
 	if probe.Target.Type == Node {
 		s.byNode[probe.Target.Addr] = append(s.byNode[probe.Target.Addr], r)
 	}
+	// A new process creates all its probes at once, and they would keep running in step. A random delay spreads
+	// them out. It is short, because a new server normally waits for its first result.
 	first := min(probe.Schedule.Interval, maxInitialDelay)
 	r.timer = time.AfterFunc(time.Duration(s.options.Jitter()*float64(first)), func() { s.submit(r) })
 	return r
@@ -109,12 +111,15 @@ func (s *Scheduler) run(r *runner, m *meter) {
 		return
 	}
 	feedback, err := s.attempt(ctx, r.probe.Target)
+	// This process has cut the attempt off, because its reply exceeded the budget. That says nothing about the
+	// server, so the checker's error is replaced by an inconclusive one.
 	if exceeded := m.finish(); exceeded && err != nil {
 		err = errOverBudget
 	}
 	if s.unlessStopped(r, func() { r.cancel = nil }) {
 		next := started.Add(s.record(r, started, feedback, err))
 		s.unlessStopped(r, func() {
+			// RecheckNode was called during this attempt, whose result may predate the change.
 			if r.outdated {
 				next = started
 			}
@@ -178,6 +183,8 @@ func (s *Scheduler) record(r *runner, started time.Time, feedback Feedback, err 
 		r.report.Failures++
 	}
 	changed := state.Status != before
+	// The last servers of a service stay while their failure is unconfirmed. Its confirmation must therefore
+	// notify the owners, although the status is Down both before and after.
 	if _, unconfirmed := errors.AsType[UnconfirmedError](err); resultOf(err) != Inconclusive {
 		changed = changed || unconfirmed != r.report.Unconfirmed
 		r.report.Unconfirmed = unconfirmed

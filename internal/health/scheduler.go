@@ -141,6 +141,8 @@ func (s *Scheduler) SetForNamespaces(owner string, probes map[Probe]string) {
 		r.payers.add(namespace)
 		after = append(after, use{r, namespace})
 	}
+	// The new list may contain the same probes as the old one. Runners are therefore stopped only now that their
+	// new owners are known, so that those probes keep their state and their schedule.
 	for _, u := range before {
 		u.runner.payers.remove(u.namespace)
 		if len(u.runner.owners) == 0 {

@@ -38,6 +38,8 @@ func parseUDP(check *v1alpha1.HealthCheck) (checkFunc, error) {
 			}
 			return true, nil
 		})
+		// A server such as syslog never replies, so silence is all that a healthy one can show. A closed port
+		// still fails, because its ICMP error ends the read before the timeout.
 		if spec.Reply == v1alpha1.UDPReplyOptional && (errors.Is(err, errTimedOut) || errors.Is(err, context.DeadlineExceeded)) {
 			return nil
 		}

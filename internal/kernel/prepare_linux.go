@@ -125,6 +125,8 @@ func (c *Client) Restore(ctx context.Context) error {
 	c.prepareMu.Lock()
 	defer c.prepareMu.Unlock()
 	c.prepared = nil
+	// The kernel must stop answering ARP and NDP for the VIPs before it stops forwarding them, or it would attract
+	// traffic that it then drops.
 	if err := c.FailStatic().retain(); err != nil {
 		return err
 	}
@@ -146,6 +148,7 @@ func (c *Client) Restore(ctx context.Context) error {
 		return fmt.Errorf("deleting the routes to nodes: %w", err)
 	}
 	c.uplinks.Store(nil)
+	// A VIP without the guard would expose the node's own ports, so the guard goes after the VIPs.
 	if err := c.Guard.remove(ctx); err != nil {
 		return err
 	}
@@ -156,6 +159,7 @@ func (c *Client) Restore(ctx context.Context) error {
 		return err
 	}
 	c.index.reset()
+	// A retry after any of the failures above needs the record of original values, so it goes last.
 	return c.sysctls.Record.Remove()
 }
 

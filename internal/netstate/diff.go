@@ -235,6 +235,8 @@ func guardPhase(have, want State) func(Verb, GuardKey) phase {
 	return func(verb Verb, k GuardKey) phase {
 		switch {
 		case !k.isService() && verb == Del:
+			// A VIP that stays loses this entry only when the guard is being disabled. If the entries of its ports
+			// went first, the guard would drop the traffic of working services in between.
 			if _, stays := want.Addresses[AddressKey{Link: DummyLink, Addr: k.VIP}]; stays {
 				return guardDisabled
 			}
@@ -242,18 +244,25 @@ func guardPhase(have, want State) func(Verb, GuardKey) phase {
 		case !k.isService():
 			return guardDrops
 		case k.EndPort != 0 && verb == Del:
+			// The kernel rejects overlapping ranges in a set, so an old range must go before any is added.
 			return pick(k.Qualifies(), guardAdmits, guardClosesRange)
 		case k.Qualifies() && verb == Del:
+			// If the port stays, a new source range may replace this one, and both changes must share a
+			// transaction. If the port goes, its clients must be refused until the service is gone.
 			return pick(want.hasPort(k), guardAdmits, guardStopsDropping)
 		case k.Qualifies():
 			return guardRefuses
 		case k.IsExtraPort():
 			return pick(verb == Del, guardCloses, guardOpens)
 		case k.Marked:
+			// Marked packets are lost unless their service exists, so marking normally waits for it. A service
+			// that is already in the kernel lacks only its entry, as after a flush, and gets it early.
 			return pick(verb != Del && have.HasService(k) && want.HasService(k), guardRemarks, guardMarks)
 		case verb == Del:
 			return guardCloses
 		}
+		// After a flush of the ruleset, IPVS keeps forwarding without the guard. The port of such a service must
+		// be open again before the VIP's entry starts dropping all other traffic.
 		return pick(have.HasService(k) && want.HasService(k), guardReopens, guardOpens)
 	}
 }

@@ -35,6 +35,8 @@ func (o Observation) moves(want State) []step {
 	var steps []step
 	for service, desired := range servers {
 		slices.SortFunc(desired, compareDestinations)
+		// IPVS cannot insert a destination between two others, and another order changes some slots of the hash
+		// table. All destinations after a new or misplaced one are therefore deleted and added again.
 		for _, k := range desired[inPlace(o.Order[service], desired):] {
 			if value, exists := o.Destinations[k]; exists {
 				steps = append(steps, step{destinationIn, DestinationChange{Move, k, value}})

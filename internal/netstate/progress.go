@@ -39,6 +39,8 @@ func (p *Progress) Allows(op Op) bool {
 		// The VIP and its guard entry must outlast every service.
 		return false
 	}
+	// On any other link, the address makes the kernel answer ARP for the VIP. That would attract clients in vain
+	// unless at least one service works.
 	return address.Entry.Link == DummyLink || p.Usable()
 }
 

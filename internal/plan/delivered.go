@@ -67,6 +67,8 @@ func (d Desired) ExpandPods(have netstate.Observation, prefer func(netstate.Dest
 	for key := range d.Delivered {
 		preferred[key] = prefer(key)
 	}
+	// The kernel has only the sum of a node's weights, which does not show whose they are. The pods that were up
+	// before are the likeliest owners, so they get their shares first.
 	pods := slices.SortedFunc(maps.Keys(d.Delivered), func(a, b netstate.DestinationKey) int {
 		return cmp.Or(compareBools(!preferred[a], !preferred[b]), a.Addr.Compare(b.Addr), cmp.Compare(a.Port, b.Port))
 	})

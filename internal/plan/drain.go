@@ -35,6 +35,9 @@ func (e *evaluation) drain() {
 		if !e.isRemoved(key) {
 			continue
 		}
+		// Each director counts connections itself, so they would find a server idle at different times. With
+		// Maglev hashing, a server that only some of them have changes many slots of the table. There, an idle
+		// server therefore waits for its timeout too.
 		if e.ordered(key.Service) || !e.isDrained(key) {
 			e.keepDraining(key, e.desired.Policy(key.Service).DrainTimeout)
 		}
@@ -79,7 +82,8 @@ func (e *evaluation) recordPods() {
 		}
 		e.later.Pods[key] = append(e.later.Pods[key], pod)
 	}
-	// A pod that has left its service may still have connections through its node.
+	// A pod can leave its service and keep running, with connections that still pass through its node. The plan no
+	// longer names it, so it is remembered until it ends. Otherwise the node's drain could end too early.
 	for key, current := range e.later.Pods {
 		for _, pod := range e.memory.Pods[key] {
 			if !slices.Contains(current, pod) && e.health.PodRuns(pod) {
@@ -89,8 +93,11 @@ func (e *evaluation) recordPods() {
 	}
 }
 
-// lostItsPods reports whether a removed destination has nothing left to drain. The director has not seen the pods' resets,
-// and its entries would lead a client that reconnects from the same port to that destination again.
+// lostItsPods reports whether all pods behind a removed destination are gone.
+//
+// Replies bypass the director, so it does not see the resets of a pod that exits, and its connection entries
+// remain. They would lead a client that reconnects from the same port back to that destination. The drain
+// therefore ends with the last pod, although connections are still counted.
 func (e *evaluation) lostItsPods(key netstate.DestinationKey) bool {
 	pods := e.memory.Pods[key]
 	if len(pods) == 0 {
@@ -116,6 +123,7 @@ func (e *evaluation) keepDraining(key netstate.DestinationKey, timeout time.Dura
 		if !e.now.Before(end) {
 			return false
 		}
+		// The next process must know this time too, and only the kernel can keep it: see VacancyEnd.
 		destination.Upper = uint32(end.Unix())
 	}
 	e.want.Destinations[key] = destination
@@ -149,6 +157,8 @@ func (e *evaluation) isRemoved(key netstate.DestinationKey) bool {
 	_, desiredWeight := e.want.Destinations[key] // the sorry server is never in desired.State
 	sorry, _, _ := e.desired.sorryServer(key.Service)
 	refuses := key == sorry && refusesAtZero(e.want.Services[key.Service])
+	// A UDP client with a fixed source port refreshes its entry with each datagram, so its drain would never end
+	// by itself. UDP destinations are therefore removed at once, which moves their flows.
 	return stays && !desired && !desiredWeight && !refuses && key.Service.Protocol != netstate.UDP
 }
 

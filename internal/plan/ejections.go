@@ -106,8 +106,8 @@ func probesOf(checks []Check) (probes []health.Probe) {
 	return probes
 }
 
-// eject marks the ejected servers within the limit of each service. It must follow the quorum and
-// whenAllFail, for which these servers count as up.
+// eject marks the ejected servers within the limit of each service. The detector has applied that limit too, but
+// other servers may have failed since then. It is therefore applied again, to the servers that are still up.
 func (e *evaluation) eject(conditions map[netstate.DestinationKey]condition) {
 	if len(e.health.Ejected) == 0 {
 		return

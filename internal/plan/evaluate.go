@@ -64,6 +64,8 @@ type Health struct {
 // netstate.Ordered scheduler, down and unchecked servers of a TCP service stay at weight 0, so that
 // all directors have the same hash table. See also float, drain, keepCounterparts and leaveToProxy.
 func Evaluate(desired Desired, have netstate.Observation, h Health, memory Memory, now time.Time) (netstate.State, Memory, time.Duration) {
+	// IPVS has one destination for all pods of a node, but health and slow start apply to each pod. The steps
+	// below therefore see the pods as destinations, and collapsePods sums them up again at the end.
 	desired, have = desired.ExpandPods(have, memory.wasUp)
 	e := evaluation{
 		desired: desired, have: have, memory: memory, now: now, health: h,
@@ -78,9 +80,15 @@ func Evaluate(desired Desired, have netstate.Observation, h Health, memory Memor
 	maps.Copy(e.want.Guard, desired.State.Guard)
 	maps.Copy(e.want.Addresses, desired.State.Addresses)
 	maps.Copy(e.want.Services, desired.State.Services)
+
+	// If all servers fail and the policy blames the check, the service keeps working. Those servers must count
+	// toward the quorum, so they are overruled before it is computed.
 	conditions := e.conditions(h.Status)
 	e.overrule(conditions, h.Status)
 	e.later.QuorumLost = e.quorums(conditions)
+
+	// These three steps only choose among the servers. An ejected or a spare server has passed its checks, and
+	// must not activate the sorry server, so they follow the quorum.
 	e.keepSuspects(conditions)
 	e.eject(conditions)
 	e.float(conditions)
@@ -90,10 +98,15 @@ func Evaluate(desired Desired, have netstate.Observation, h Health, memory Memor
 	if len(e.later.FullWeight) == len(desired.State.Destinations) {
 		e.later.FullWeight = desired.State.Destinations
 	}
+
+	// The plan never lists the sorry server, so drain would take an active one for a removed server unless it is
+	// added first. Both steps set weights to 0, for which keepTables then supplies the last weight.
 	e.activateSorryServers()
 	e.drain()
 	e.keepTables()
 	e.keepCounterparts()
+	// The destinations of kube-proxy are not in the plan either. This step comes after drain, so that it can undo
+	// their removal.
 	e.leaveToProxy()
 	desired.collapsePods(e.want)
 	return e.want, e.later, e.next
@@ -169,6 +182,8 @@ func (e *evaluation) setWeight(key netstate.DestinationKey, condition condition)
 	case ejected, spare:
 		destination.Weight = 0
 	case down:
+		// One director may have seen this server up, while another started after it had failed. Both must get the
+		// same table, so a quiesced server is added at weight 0 even if the kernel never had it.
 		if !e.quiesces(key) && !e.keepsPlace(key.Service) {
 			return
 		}

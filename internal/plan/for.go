@@ -74,6 +74,8 @@ func (d *Desired) add(vs *parsed.VirtualServer, res *resolver) {
 	service.PersistencePrefix = vs.PersistencePrefix(vip)
 	res.resolveCheckEndpoints(vs)
 	candidates := res.candidates(vs)
+	// The choice of the scheduler ignores terminating pods. The last ones may have to stay in service, so they are
+	// restored before that choice.
 	keepLastPods(vs, candidates)
 	service.Scheduler, _ = schedulerFor(vs, candidates)
 	sorry, problem := res.sorryServer(vs)
@@ -81,6 +83,8 @@ func (d *Desired) add(vs *parsed.VirtualServer, res *resolver) {
 	d.DummyUp = d.DummyUp || res.needsDummyUp(vs, candidates, sorry)
 	for _, ports := range vs.PortGroups() {
 		first := ports[0]
+		// An IPVS service has one port, and its wildcard port 0 would force persistence and cover only one
+		// protocol. A range, or several ports that share persistence, therefore becomes one marked service.
 		key := netstate.ServiceKey{Key: s.Key, Protocol: first.Protocol, Port: first.Number, Marked: marked || first.Fixed || s.schedulesOnlySYN(vs, first.Protocol)}
 		d.State.Services[key] = service
 		d.Owners[key] = vs.Name
@@ -117,7 +121,8 @@ func (d *Desired) addDestinations(
 		if service.Protocol == netstate.UDP {
 			leaves = candidate.keepsUDPFlows(vs)
 		}
-		// An agent does not prepare a pod that lacks the ports, so the mismatch is the cause.
+		// A pod that lacks the port is never prepared by its agent. NotPrepared would send the user to the agent,
+		// so the status names the missing port instead.
 		explainedByPort := mismatch != nil && server.Reason == v1alpha1.ReasonNotPrepared
 		if candidate.out() && !leaves && !explainedByPort {
 			d.Servers[key] = server
@@ -131,10 +136,13 @@ func (d *Desired) addDestinations(
 		if server != candidate.implied() {
 			d.Servers[key] = server
 		}
-		// A UDP flow would never leave a server at weight 0.
+		// The unready pod of a Service keeps its connections, so it stays at weight 0. A UDP flow has no end,
+		// however, and would never leave such a pod. For UDP, the pod counts as down instead.
 		paused := candidate.keepsOpen && candidate.unready != "" && service.Protocol != netstate.UDP
 		d.put(key, candidate.destination(vs.Service, equalWeights, leaves || paused), candidate, leaves)
 		servers = append(servers, key)
+		// A terminating pod already has weight 0, and often stops listening before its work is done. A failed
+		// check could then only end its open connections, so it gets no checks.
 		if leaves {
 			continue
 		}
@@ -231,6 +239,8 @@ func resolvePolicy(p *parsed.Policy, weights []uint32) Policy {
 		sum += uint64(weight)
 		largest = max(largest, weight)
 	}
+	// IPVS weights are integers and usually 1, which leaves no room for a ramp. Schedulers that allow slow start
+	// use only the ratios, so all weights are multiplied, as far as the largest one allows.
 	if p.SlowStart > 0 {
 		resolved.Scale = max(1, min(slowstart.Scale, parsed.MaxWeight/largest))
 	}

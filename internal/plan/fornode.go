@@ -43,6 +43,8 @@ type AgentView struct {
 // pods; its Key, Source, Prepared, Nodes and Reach are ignored.
 func ForNode(s Snapshot, view AgentView) nodeplan.Plan {
 	result := nodeplan.New()
+	// Directors use a pod only after its agent has reported it, and only if they have a route. The agent produces
+	// that report from this plan, so neither condition may apply here.
 	s.Nodes, s.LocalNode.Reach = nil, nil
 	admitter := s.Admitter()
 	for _, obj := range admission.OldestFirst(s.VirtualServers) {
@@ -75,7 +77,9 @@ func (v *AgentView) addServices(result *nodeplan.Plan, res *resolver, vs *parsed
 	}
 	for _, c := range pods {
 		result.Pods[c.uid] = struct{}{}
-		// If replies bypass the node, it cannot reverse the DNAT unless it also masquerades.
+		// A pod on the directors' network, such as one with macvlan, can reply without passing its node. The
+		// client would then get a reply from the pod's address instead of the VIP. Masquerading brings those
+		// replies back to the node, at the cost of the client's address.
 		onLAN := !c.pod.HostNetwork && s.Topology().OnPrimary(c.addr)
 		tracked := onLAN && v.TracksReplies != nil && v.TracksReplies(c.addr)
 		if onLAN && !tracked {

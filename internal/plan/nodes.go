@@ -155,7 +155,12 @@ func (r *resolver) nodeChecks(vs *parsed.VirtualServer, c *candidate) []Check {
 	if !c.node.IsValid() {
 		return r.hostChecks(vs, c)
 	}
+	// A host firewall may drop every port, but a node that does not answer ARP or NDP cannot receive traffic
+	// anyway. The check of a node on the link therefore needs no open port.
 	probe := health.Probe{Target: health.Target{Type: health.Node, Addr: c.node}, Schedule: nodeSchedule}
+	// A node that has rebooted answers ARP before its agent has written any rules, and its RealServerNode is still
+	// that from before the reboot. The check therefore also sends a SYN that only those rules answer, unless the
+	// agent is too old to have them.
 	probed := c.delivery
 	if c.method.Kernel == netstate.TUN {
 		probed = c.node

@@ -49,7 +49,10 @@ func (d Desired) failsOnlyUserChecks(key netstate.DestinationKey, statusOf func(
 }
 
 // keepSuspects marks as up the servers whose failures are all unconfirmed, if their service has no other.
-// It follows the quorum, so the service is still reported as failed.
+//
+// A new firewall rule can make the probes of all nodes fail while clients still get through. Removing the last
+// servers would turn that into an outage, so they stay. The quorum has already been computed, so the service is
+// still reported as failed.
 func (e *evaluation) keepSuspects(conditions map[netstate.DestinationKey]condition) {
 	if e.health.Unconfirmed == nil {
 		return
@@ -68,7 +71,8 @@ func (e *evaluation) keepSuspects(conditions map[netstate.DestinationKey]conditi
 		if condition != down || served[key.Service] {
 			continue
 		}
-		// The check of a node that drops its probes never has a result.
+		// A node that has always dropped its probes has no check result, so its pods never reach the status Up.
+		// They are in service because that check is InitiallyUp, which must therefore suffice here too.
 		if status, initiallyUp := e.desired.CombinedHealth(key, confirmedStatus); status == health.Up || initiallyUp {
 			conditions[key] = up
 		}

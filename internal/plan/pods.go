@@ -95,6 +95,8 @@ func (r *resolver) podCandidate(addr netip.Addr, pod *Pod, vs *parsed.VirtualSer
 	if next.excluded == nil {
 		next.excluded = invalid
 	}
+	// The status shows only the first reason for an exclusion. Waiting for the agent is routine, and must not hide
+	// a fault that the user has to fix, so the agent's reports are checked last.
 	if next.excluded == nil && next.method.KeepsVIP {
 		next.excluded = r.checkPrepared(addr, pod)
 	}

@@ -57,6 +57,8 @@ func (e *evaluation) wasLost(service netstate.ServiceKey) (lost, known bool) {
 	if known {
 		return lost, true
 	}
+	// A new process has no memory, but its predecessor gave the sorry server a weight only while the quorum was
+	// lost. Without a sorry server, the weights are the same in both states and reveal nothing.
 	sorry, _, present := e.desired.sorryServer(service)
 	if !present {
 		return false, false
@@ -117,6 +119,8 @@ func (e *evaluation) activateSorryServers() {
 		if !lost || !present {
 			continue
 		}
+		// The remaining real servers are healthy, and can finish their connections. They therefore get weight 0
+		// where possible, whereas keepalived removes them.
 		e.quiesce(service)
 		e.want.Destinations[sorry] = destination
 	}
@@ -124,6 +128,8 @@ func (e *evaluation) activateSorryServers() {
 
 // quiesce stops new connections to all destinations of a service.
 func (e *evaluation) quiesce(service netstate.ServiceKey) {
+	// Weight 0 does not always move the clients. A UDP flow stays with its server, and some schedulers refuse the
+	// clients that hash to such a server. In those cases, the destinations must go.
 	gone := service.Protocol == netstate.UDP || refusesAtZero(e.want.Services[service])
 	for key, destination := range e.want.Destinations {
 		switch {

@@ -15,6 +15,8 @@ func (e *evaluation) rampWeight(key netstate.DestinationKey, full uint32) uint32
 	ramp := slowstart.Ramp{Full: full, Duration: e.desired.Policy(key.Service).SlowStart}
 	since, ramping := e.memory.Ramping[key]
 	if !ramping {
+		// A new process does not know when the ramp began, but the kernel's weight shows how far it has got. A
+		// server that is new or was drained has weight 0 there, and so starts from the beginning.
 		since = e.now.Add(-ramp.At(e.have.Destinations[key].Weight))
 	}
 	_, finished := e.memory.FullWeight[key]

@@ -49,6 +49,8 @@ func (w *Worker) audit(ctx context.Context) {
 		start := time.Now()
 		suspects := w.findDrift(ctx)
 		pause := AuditPause(&pacer, time.Since(start))
+		// Audits share the queue with real changes, such as a failed server. Each chunk therefore waits for a
+		// batch to finish, so that such a change never queues behind the whole audit.
 		for keys := range slices.Chunk(suspects, auditBatch) {
 			w.urgent.Wait(ctx)
 			select {
@@ -76,7 +78,8 @@ func (w *Worker) findDrift(ctx context.Context) []netstate.Key {
 	w.drift.startDump()
 	digests, err := w.kernel.Digests(ctx)
 	if err != nil {
-		// A concurrent batch may have interrupted the dump.
+		// A dump can take seconds, so the first attempt runs beside the batches. One of them may have interrupted
+		// it, so the second attempt keeps them out.
 		w.busy.Lock()
 		digests, err = w.kernel.Digests(ctx)
 		w.busy.Unlock()

@@ -178,7 +178,8 @@ func (p PeerStatuses) override(desired plan.Desired, h *plan.Health) plan.Desire
 	h.Followed = map[netstate.DestinationKey]bool{}
 	for key, status := range reported {
 		if desired.Policy(key.Service).Floating.Enabled {
-			// A spare is reported like a server that is down.
+			// A report shows only who has a weight, so the spare of a floating service looks like a failed server.
+			// It must stay eligible to take over, so only the report of the chosen server is followed.
 			if status == health.Down || p.OwnFirst {
 				continue
 			}
@@ -187,7 +188,8 @@ func (p PeerStatuses) override(desired plan.Desired, h *plan.Health) plan.Desire
 		if local, _ := expanded.CombinedHealth(key, own); p.yieldsTo(local) {
 			continue
 		}
-		// A server without checks is up.
+		// The plan has no field for a peer's result. A server without checks counts as up, and an unready one as
+		// down, so the result is expressed in those terms.
 		delete(checks, key)
 		delete(unready, key)
 		if status == health.Down {

@@ -131,6 +131,9 @@ func (r *reconciler) plan(ctx context.Context, j *job, have netstate.Observation
 		State: have.State, Draining: memory.Draining, Ramping: memory.Ramping, QuorumLost: lostQuorums(memory), Overruled: memory.Overruled,
 		Ejected: memory.Ejected,
 	}
+	// The guard marks a packet unless another director has sent it, which it tells by the MAC address. Without
+	// those addresses, IPVS would schedule such a packet a second time, and it could loop between directors. A key
+	// that needs a new marked service therefore waits.
 	if !r.directorsKnown.Load() {
 		for service := range want.Services {
 			if _, present := have.Services[service]; service.Marked && !present {
@@ -142,6 +145,8 @@ func (r *reconciler) plan(ctx context.Context, j *job, have netstate.Observation
 	}
 	j.entry.memory, j.nextStep = memory, nextStep
 	j.setStages(have.State, want, r.withoutFutilePauses(ctx, have.State, want, have.Diff(want)))
+	// Comparing with the previous outcome costs another diff. A kernel that needs no operation has nothing to
+	// repair, so most reconciles skip it.
 	if len(j.stages) > 0 {
 		r.reportDrift(previous, have.State)
 	}
@@ -151,6 +156,8 @@ func (r *reconciler) plan(ctx context.Context, j *job, have netstate.Observation
 func (r *reconciler) target(j *job, have netstate.Observation) (netstate.State, plan.Memory, time.Duration) {
 	switch {
 	case j.entry.phase == adopted:
+		// The previous process left this VIP, and no plan has arrived yet. It may be carrying traffic, so
+		// everything stays as it is, except for whether the kernel answers ARP and NDP.
 		return j.answers.addTo(withoutAnswers(have.State), have.State), plan.Memory{}, 0
 	case j.entry.phase == removed:
 		return netstate.New(), plan.Memory{}, 0
@@ -159,12 +166,16 @@ func (r *reconciler) target(j *job, have netstate.Observation) (netstate.State, 
 	}
 	desired := j.entry.desired
 	known := plan.Health{Status: r.status, Unconfirmed: r.unconfirmed, PodRuns: r.servers.PodRuns, Ejected: r.servers.Ejected(j.key)}
+	// The checks of two directors differ for a moment whenever a server fails. With Maglev hashing or a floating
+	// address, they would then choose different servers, so standbys follow the active director.
 	if hasShared(desired) {
 		desired = r.servers.PeerStatuses(desired).override(desired, &known)
 	}
 	desired = desired.WithReportedWeights(r.feedback)
 	want, memory, next := plan.Evaluate(desired, have, known, j.entry.memory, time.Now())
 	j.entry.resumed.addTo(want, memory, desired, time.Now())
+	// A VIP that is leaving keeps forwarding for neighbors that still send to this node. It must attract no
+	// further traffic, so the kernel answers only for planned ones.
 	if j.entry.phase == planned {
 		want = j.answers.addTo(want, have.State)
 	}
@@ -209,6 +220,8 @@ func (j *job) setStages(have, want netstate.State, diff []netstate.Op) {
 	}
 	j.progress.State = have
 	if len(ops) > 0 {
+		// Progress applies each operation to its state, whose maps the outcome shares. Most reconciles have no
+		// operation, and need no copy.
 		j.progress.State = have.Clone()
 	}
 	j.stages = refusalsFirst(netstate.Stages(ops))
@@ -351,6 +364,7 @@ func (j *job) nextReconcile(refused map[netstate.ServiceKey]error) time.Duration
 	}
 	for draining := range j.entry.memory.Draining {
 		if refused[draining.Service.Unmarked()] == nil {
+			// IPVS sends no event when a destination's last connection ends, so a drain must be polled.
 			limitTo(drainInterval)
 		}
 	}

@@ -104,6 +104,7 @@ func (w *Worker) Run(ctx context.Context) {
 
 // nextBatch blocks until at least one key is queued.
 func (w *Worker) nextBatch() (keys []netstate.Key, shutdown bool) {
+	// Only the first key is awaited, so that batching never delays a single change.
 	for len(keys) == 0 || len(keys) < maxBatch && w.queue.Len() > 0 {
 		key, shutdown := w.queue.Get()
 		if shutdown {
@@ -136,16 +137,22 @@ func (w *Worker) runBatch(ctx context.Context, keys ...netstate.Key) {
 }
 
 func (w *Worker) runJobs(ctx context.Context, jobs []*job, start time.Time) {
+	// The guard must know a NAT server before IPVS sends it a connection, or conntrack would take its replies for
+	// invalid. It must also know it until IPVS has dropped it. Its sets therefore grow before the batch, and
+	// shrink after it.
 	guardErr := w.syncTranslation(ctx)
 	w.reconciler.apply(ctx, jobs)
 	w.reconciler.checkTranslated(ctx, jobs, guardErr)
 	for _, j := range jobs {
+		// Only now is it known which source ranges the kernel has accepted. Services without theirs are closed
+		// before the outcome is published.
 		w.reconciler.failClosed(ctx, j)
 		w.finish(ctx, j, start)
 	}
 	_ = w.syncTranslation(ctx) // It only removes unused entries, and the next batch retries.
 	if err := w.syncEgress(ctx); err != nil && ctx.Err() == nil {
 		w.log.Error("Failed to program egress", "error", err)
+		// Egress has no key of its own, but every batch programs it. Any key therefore causes the retry.
 		w.queue.AddAfter(jobs[0].key, egressRetryInterval)
 	}
 }
@@ -162,6 +169,8 @@ func (w *Worker) finish(ctx context.Context, j *job, start time.Time) {
 		return
 	}
 	w.reconciler.metrics.reconcile(time.Since(start), outcome.Err)
+	// A shutdown fails the remaining operations, which says nothing about the VIP. The outcome is dropped, so that
+	// the VIP is not reported as broken.
 	if ctx.Err() != nil {
 		return
 	}

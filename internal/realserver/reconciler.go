@@ -84,6 +84,7 @@ func (r *Reconciler) SetUp(ctx context.Context) error {
 		return errors.New(strings.Join(conflicts, "; "))
 	}
 	if _, err := r.apply(ctx, r.VIPs, state, "Configured"); err != nil {
+		// The step may have failed because ctx has ended, and the host must be restored all the same.
 		return errors.Join(err, r.Host.Restore(context.WithoutCancel(ctx)))
 	}
 	return nil
@@ -185,6 +186,8 @@ func (r *Reconciler) check(ctx context.Context, desired Desired) (deviated, done
 // lingering VIPs that are still on lo.
 func applicable(desired Desired, state loopback.RealServerState) (vips []netip.Addr) {
 	for _, vip := range desired.VIPs {
+		// A conflict that appears later is no reason to remove a VIP that is carrying connections. It only keeps
+		// new VIPs from being added.
 		if slices.Contains(state.Recorded, vip) || len(Conflicts([]netip.Addr{vip}, state)) == 0 {
 			vips = append(vips, vip)
 		}

@@ -146,6 +146,8 @@ func Ready(vips []netip.Addr, state loopback.RealServerState) []netip.Addr {
 	var ready []netip.Addr
 	for _, vip := range vips {
 		_, found := onLoopback(vip, state)
+		// Linux answers NDP only for the addresses of the receiving interface, so an IPv6 VIP on lo is hidden
+		// without any sysctl.
 		if found && (suppressed || vip.Is6()) && len(Conflicts([]netip.Addr{vip}, state)) == 0 {
 			ready = append(ready, vip)
 		}

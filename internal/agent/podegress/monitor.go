@@ -22,7 +22,8 @@ import (
 
 const (
 	probeInterval, retryInterval = 10 * time.Second, 500 * time.Millisecond
-	// maxMisses probes take longer than a takeover.
+	// No director returns replies during a takeover. maxMisses probes take longer than that, so that a takeover is
+	// not reported as a fault.
 	maxMisses = 5
 	// A dump of conntrack is followed by a pause of sampleInterval, or of samplePause times its duration.
 	sampleInterval, samplePause = 15 * time.Second, 100

@@ -80,7 +80,9 @@ func (t *Tracker) Set(ctx context.Context, hop netstate.LastHop) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.plan.Owners) == 0 && len(t.next.Owners) > 0 {
-		// A new agent must not replace its predecessor's addresses with the older ones of the API server.
+		// The kubelet publishes a pod's address only after its postStart hooks, so the previous agent may have had
+		// addresses that the API server lacks. The first write would remove them, so it waits for the container
+		// runtime. The wait is short, because the services of the node wait too.
 		limited, cancel := context.WithTimeout(ctx, slowInterval)
 		defer cancel()
 		t.listed = t.list(limited)
@@ -131,6 +133,8 @@ func (t *Tracker) list(ctx context.Context) egress.Runtime {
 func (t *Tracker) update(ctx context.Context, listed egress.Runtime) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// The pods keep running while the runtime is unavailable. Forgetting their addresses would take the VIP from
+	// them, so the last list stays in use.
 	if !listed.Current {
 		listed.Sandboxes = t.listed.Sandboxes
 	}
@@ -161,6 +165,8 @@ func (t *Tracker) resolve(now time.Time) netstate.Egress {
 	case !closed:
 		rules.Known = nil
 	case t.written != nil && t.written.GateUntil.Sub(now) > gateLifetime*3/4:
+		// The gate expires in the kernel, so that a dead agent blocks no pod. Each renewal is a transaction, so
+		// the old expiry stays while most of its time is left.
 		rules.GateUntil = t.written.GateUntil
 	default:
 		rules.GateUntil = now.Add(gateLifetime)

@@ -31,6 +31,7 @@ func (a *Agent) Run(ctx context.Context) {
 	defer a.waitForWorkers()
 	for {
 		a.sync(ctx)
+		// Changes come in bursts when pods start. The pause lets one list cover several of them.
 		if !wakeup.Sleep(ctx, minListInterval) {
 			return
 		}
@@ -88,6 +89,8 @@ func (a *Agent) update(ctx context.Context, sandboxes []podnetns.Sandbox, listEr
 		fillFromPrevious(a.newest, sandboxes)
 		a.newest = podnetns.Newest(sandboxes)
 	}
+	// Until the first SetDesired, every pod would look as if it needed no VIP. No worker starts before then, so
+	// that a new agent does not undo its predecessor's configuration.
 	if a.pods != nil {
 		if listErr == nil {
 			a.sweep(sandboxes, recorded)
@@ -173,7 +176,8 @@ func (a *Agent) sweep(sandboxes []podnetns.Sandbox, recorded map[string]bool) {
 		since, missing := a.missingSince[key]
 		switch {
 		case !missing:
-			// A single list may be incomplete.
+			// The directory has the original settings of the pod's namespace, and cannot be recreated. A single
+			// list may be incomplete, so the sandbox must stay missing for a while.
 			a.missingSince[key] = time.Now()
 		case time.Since(since) >= recordGracePeriod:
 			if err := os.RemoveAll(a.stateDir(key)); err != nil {

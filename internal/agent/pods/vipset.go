@@ -28,6 +28,8 @@ func (s *vipSet) setDesired(vips []podstate.VIP, now time.Time) (changed bool) {
 	}
 	for addr, linger := range before {
 		if _, still := s.desired[addr]; !still {
+			// Directors keep sending the packets of open connections during the drain, and may learn of the change
+			// later than the agent. The pod would drop them without the VIP, so it stays for a while.
 			s.lingering[addr] = now.Add(linger)
 			changed = true
 		}

@@ -89,6 +89,7 @@ func (r *Reconciler) Status() flowcache.Status { return *r.status.Load() }
 func (r *Reconciler) Run(ctx context.Context) {
 	r.warn(r.counters.restore())
 	if !r.cfg.Enabled {
+		// An earlier process may have run with the cache, and has then left its qdiscs on the interfaces.
 		r.warn(errors.Join(tagger.Remove(ctx), r.removeExcept(nil)))
 		return
 	}
@@ -203,6 +204,8 @@ func (r *Reconciler) reconcile(ctx context.Context, desired flowcache.Desired) (
 }
 
 func (r *Reconciler) update(desired flowcache.Desired) (err error) {
+	// A cached flow bypasses the node's rules, and would keep reaching a pod that has left them. Its address may
+	// pass to another pod, so all flows are learned again.
 	if !maps.Equal(desired.Pods, r.applied.Pods) {
 		err = r.cache.Invalidate()
 	}

@@ -117,6 +117,8 @@ func (d *Detector) Run(ctx context.Context) {
 	for delay := slowInterval; wakeup.SleepUntilTick(ctx, delay); {
 		delay = slowInterval
 		clear(d.services)
+		// Ejected servers are probed once a second, however often the loop runs. A tick can come slightly less
+		// than a second after the last recheck, and without the margin it would be skipped.
 		if time.Since(recheckedAt) > slowInterval-busyInterval {
 			recheckedAt = time.Now()
 			d.forgetTrials()
@@ -133,7 +135,8 @@ func (d *Detector) Run(ctx context.Context) {
 		case observing:
 			observing, err = false, d.cfg.Kernel.Stop()
 		}
-		// One failure is normal when the table has been replaced.
+		// A read fails whenever the nftables table has just been replaced. Only failures in a row are therefore
+		// worth a warning and a slower pace.
 		failures++
 		if err == nil {
 			failures = 0
@@ -153,6 +156,8 @@ func (d *Detector) poll() (time.Duration, error) {
 	if err := d.survey(); err != nil {
 		return slowInterval, err
 	}
+	// If no server completes handshakes, the clients may be at fault, and nothing can be ejected. An idle node
+	// therefore skips the expensive read. Pods on trial are the exception: see canCompare.
 	if len(d.completed) == 0 && !hasTrials {
 		return slowInterval, nil
 	}
@@ -167,6 +172,8 @@ func (d *Detector) poll() (time.Duration, error) {
 	}
 	pause := max(busyInterval, d.reads.Pause(readBackoff, time.Since(start)).Truncate(busyInterval))
 	maps.DeleteFunc(waiting, func(_ netstate.Path, age time.Duration) bool { return age < maxHandshake })
+	// A path stays in the kernel's records for seconds, and so appears in many polls. It is investigated only once
+	// a second, so that clients cannot cause a flood of probes.
 	maps.DeleteFunc(d.suspectedAt, func(_ netstate.Path, at time.Time) bool { return start.Sub(at) >= slowInterval })
 	for path := range waiting {
 		if _, recent := d.suspectedAt[path]; !recent && d.investigate(path, waiting) {
@@ -222,6 +229,8 @@ func (d *Detector) verify(path netstate.Path) {
 		return // A server without a health check result has not failed a probe.
 	}
 	d.baselines.TryGo(func() error {
+		// The pods of a node share a path, and one of them may be dead. A single answer is enough to show that
+		// probes get through.
 		d.probes.record(path, slices.ContainsFunc(servers, func(s ejection.Server) bool { return d.cfg.Probe(s.Address()) == nil }))
 		return nil
 	})
@@ -230,6 +239,7 @@ func (d *Detector) verify(path netstate.Path) {
 // investigate starts the probes for a waiting path. It returns false if too many are running.
 func (d *Detector) investigate(path netstate.Path, waiting map[netstate.Path]time.Duration) bool {
 	trust := d.probes.trust(path)
+	// This path has served clients while it failed probes, so another failed probe would prove nothing.
 	if trust == unreachable {
 		return true
 	}

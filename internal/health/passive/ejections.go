@@ -111,10 +111,14 @@ func (d *Detector) recheckAll() {
 		switch server, listed := d.current(e.Server); {
 		case !listed:
 			d.restore(e.Key, "it is down, drained or removed, or its service no longer ejects servers")
+		// A health check needs several failures to mark a server down, and may be counting them now. A server that
+		// accepts a SYN is not proven to work, so it stays out until each check has passed again.
 		case !d.checksPassedSince(server, e.Since):
 		case server.Pod && d.probes.trust(server.Path) == unreachable:
 			d.restore(e.Key, "it has completed a handshake although it fails probes")
 		case server.Pod && time.Since(e.Since) >= d.trials.timeout(e.Key):
+			// The pod may be healthy behind a new NetworkPolicy, which makes its earlier answers to probes
+			// meaningless. They are forgotten, so that a single handshake during the trial clears the pod.
 			d.trials.begin(server)
 			d.probes.distrust(server.Path)
 			d.restore(e.Key, "it is a ready pod, and may refuse only the probes")

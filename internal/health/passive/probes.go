@@ -93,9 +93,13 @@ func (h *probeHistory) noteCompletion(path netstate.Path, at time.Time) (due boo
 	if !known || result.failures == 0 {
 		return at.Sub(result.at) >= verifyInterval
 	}
+	// The last probe failed, and this handshake is older. The server may have died in between, so the handshake
+	// does not show that the probe was wrong.
 	if !at.After(result.at) {
 		return false
 	}
+	// The path has served a client after it failed a probe. If it has answered probes before, it may only have
+	// been busy, so it keeps its trust for several failures.
 	if result.trust == unverified || result.failures >= maxFailures {
 		result.trust = unreachable
 		h.results[path] = result

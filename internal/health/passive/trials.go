@@ -50,6 +50,8 @@ func (t trial) undecided(otherCompleted time.Time) bool {
 	if !otherCompleted.Before(t.began.Add(minTrial)) {
 		return false
 	}
+	// The time since another server's last handshake estimates how rarely clients connect. A busy port therefore
+	// decides within about a second, whereas a quiet one waits longer.
 	quiet := max(0, t.began.Sub(otherCompleted))
 	return time.Since(t.began) < min(minTrial+waitMultiplier*quiet, maxTrial)
 }

@@ -65,7 +65,9 @@ func (t *Table) applyDestination(ctx context.Context, op netstate.DestinationCha
 	if err != nil {
 		return err
 	}
-	// The kernel learns a last weight only by having it set before the weight 0.
+	// In a Maglev table, a destination at weight 0 keeps the share of its last nonzero weight, which can be
+	// neither read nor set directly. All directors need the same share, so that weight is written first, and 0
+	// right after it. A connection that arrives in between may reach a failed server.
 	first, quiesced := *destination, op.Value.Weight == 0 && op.Value.LastWeight > 0
 	if quiesced {
 		first.Weight = int(op.Value.LastWeight)

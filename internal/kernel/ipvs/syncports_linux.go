@@ -15,8 +15,11 @@ const maxSyncPorts = 64
 
 // countPorts returns the number of ports that the running daemons use, or 0 if it cannot be read.
 //
-// IPVS does not report it. It reads the sysctl sync_ports only when a daemon starts while the other one
-// does not run, and then applies that value to both. The master daemon has a connected socket for each port.
+// IPVS does not report it. It reads the sysctl sync_ports only when a daemon starts while the other one does not
+// run, and then applies that value to both. The master daemon has a connected socket for each port.
+//
+// The daemons are not restarted for a new value. During an upgrade, directors would do that one at a time, and so
+// create a mismatch.
 func (s *Syncer) countPorts(ctx context.Context, first netip.AddrPort) int {
 	var sockets procfs.NetUDP
 	err := s.table.ns.Run(ctx, func() error {

@@ -77,6 +77,8 @@ func classifyLoneARP(s Settings) []nft.Rule {
 		nft.NewRule("a standby points to this node", arpSenderMAC.Is(s.MAC[:]), nft.Return()),
 		nft.NewRule("announced by a director", isUnicast(), isAnnouncement, contest(nft.IPv4, arpSenderIP)),
 		nft.NewRule("announced by a successor", isAnnouncement, yieldIfContested(nft.IPv4, arpSenderIP)),
+		// Any host can send a stray announcement. This director has no standby, so nothing would answer for the
+		// VIP if its kernel yielded to one.
 		nft.NewRule("announced by another host", isAnnouncement, nft.Return()),
 		nft.NewRule("probe of a director", isProbe, contest(nft.IPv4, arpTargetIP), afterProbe(s)),
 		nft.NewRule("probe to answer", isProbe, isRequest, probeReplyChain.For(nft.IPv4).Goto()),

@@ -107,8 +107,12 @@ func classifyARP(s Settings) []nft.Rule {
 		enterLone(nft.IPv4, arpTargetIP),
 		nft.NewRule("not for an armed VIP", nft.SkipInCopies(), arpTargetIP.NotIn(vips), nft.Accept()),
 		nft.NewRule("a standby points to this node", arpSenderMAC.Is(s.MAC[:]), nft.Accept()),
+		// Another director has taken over, and this node's process may be dead or stalled. The rule therefore
+		// disarms the VIP itself.
 		nft.NewRule("announced by another host", nft.SkipInCopies(),
 			arpSenderIP.In(vips), arpSenderIP.DeleteFrom(vips), nft.Accept()),
+		// A director probes to learn whether another host holds the VIP. A reply from a kernel without its process
+		// would make the VIP look taken, so a probe gets none.
 		nft.NewRule("probe of a director", arpTargetMAC.Is(ethernet.ProbeMAC[:]), nft.Accept()),
 		nft.NewRule("request", arpOperation.Is(uint16(ethernet.ARPRequest)), requestChain.For(nft.IPv4).Goto()),
 	}
@@ -144,6 +148,9 @@ func awaitRepetition(s Settings, f nft.Family, target nft.AddressField) (rules [
 	for _, mac := range s.Directors {
 		rules = append(rules, nft.NewRule("from a director", nft.EtherSaddr.Is(mac[:]), nft.Accept()))
 	}
+	// A host repeats its request only if no process on any director has answered the first. A kernel that has
+	// missed a takeover therefore stays silent. A heartbeat from the process could not ensure that, and each
+	// renewal would make every nft and iptables-nft on the node reread its rules.
 	request := nft.Key(target, nft.EtherSaddr)
 	return append(rules,
 		nft.NewRule("repeated", nft.SkipInCopies(), request.In(requested.of(f)), target.AddTo(unanswered.of(f), nft.DefaultTimeout)),

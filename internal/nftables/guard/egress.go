@@ -57,6 +57,7 @@ func tagEgressReplies(f nft.Family, s Settings) []nft.Rule {
 		f.Rule("UDP replies to pods", nft.IsUDP(), isEgressPort(f, nft.DPort), tag),
 	}
 	for _, kind := range icmpErrors(f) {
+		// An ICMP error has no port of its own. It quotes the pod's packet, whose source port identifies the node.
 		rules = append(rules, f.Rule("errors for pods", f.IsICMP(), nft.ICMPType.Is(kind), isEgressPort(f, f.QuotedSPort()), tag))
 	}
 	return rules
@@ -71,6 +72,9 @@ func addEgress(t *nft.Table, s Settings) {
 			continue
 		}
 		t.Sets = append(t.Sets, egressSets(f, s.Egress)...)
+		// IPVS could forward these replies too, but it would need connection sync, and it schedules no reset, so a
+		// refused connection would hang. dup needs no state. It cannot tunnel, however, so the nodes must be on
+		// the directors' network.
 		send := func(port nft.Operand) nft.Expr {
 			return nft.All(nft.SkipInCopies(), nft.DupByRoute(nft.Key(f.Daddr(), port).Map(egressMap(f).Name)))
 		}

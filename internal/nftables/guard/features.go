@@ -9,8 +9,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// Features are the kinds of entries whose rules slow down every packet. The table has those rules
-// only if it needs them.
+// Features are the kinds of entries whose rules slow down every packet. The table gets those rules before its
+// first such entry, and keeps them until a new process finds none.
 type Features uint32
 
 // The features, each named after the kind of service that needs it.

@@ -40,6 +40,9 @@ func addRevealChain(t *nft.Table, directorsKnown bool) {
 // and find at most a listening socket, which is usually bound to the wildcard address. Established,
 // opening and closed local connections have sockets that the rule does not match.
 func hidingRules() []nft.Rule {
+	// This rule cannot tell all cases apart. If a process listens only on the VIP, the packets relayed to it are
+	// hidden, and their connections are reset. After a SYN cookie, the first packet finds only a listening socket,
+	// and is not hidden. Neither are ICMP errors, which loop while the stale connection exists.
 	rules := []nft.Rule{nft.NewRule("relayed by a director", nft.IsTCPWithoutSYN(), nft.SocketIsWildcard(), nft.Accept())}
 	for _, f := range nft.Families {
 		rules = append(rules, f.Rule("hidden from IPVS by its destination",

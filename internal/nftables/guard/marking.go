@@ -35,12 +35,20 @@ func addMarking(t *nft.Table, s Settings) {
 	if directors != nil {
 		marks.Add(acceptOwnReplies(s)...)
 		t.AddChain(inetTable(), fromDirectorChain, hidingRules()...)
+		// If IPVS scheduled such a packet again, it could loop until its hop limit expires. This node's role does
+		// not show whether a packet was scheduled: neighbors keep sending to a former director, and each group has
+		// its own. The sender's MAC address does.
 		marks.Add(nft.NewRule("sent by a director", senderIsDirector(), fromDirectorChain.Goto()))
 		for _, f := range nft.Families {
 			if s.Features.Has(Stateful) {
+				// Sloppy mode applies to the whole node, and would give a packet of an unknown connection to an
+				// arbitrary server. With a mark that no service has, IPVS can only continue a connection that it
+				// knows.
 				marks.Add(f.Rule("stateful services without SYN",
 					nft.IsTCPWithoutSYN(), f.Service().In("stateful"+f.Version), nft.Mark.Set(UnscheduledMark), nft.Accept()))
 			}
+			// IPVS compares the whole mark, so the bits of other programs must be overwritten. Routing and
+			// filtering are done by now. A request to masquerade is lost, which direct routing requires anyway.
 			marks.Add(f.Rule("marked services", nft.Mark.SetTo(serviceMark(f).Counted())))
 		}
 	}

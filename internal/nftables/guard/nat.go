@@ -136,6 +136,8 @@ func addMasquerading(t *nft.Table) {
 			f.Rule("invalid from a real server", fromServer(f), nft.Not(destIsNotLocal()), nft.Drop()))
 	}
 	t.Append(invalidOutChain, nft.NewRule("cannot be masqueraded", nft.IsMasqueraded(), nft.Drop()))
+	// These connections end in a takeover, and SNAT to a floating address would not save them. Conntrack changes a
+	// source port that collides, so the successor could give one client the mapping of another.
 	t.Append(sourceChain, nft.NewRule("masquerade for a real server", nft.IsMasqueraded(), nft.Masquerade()))
 }
 

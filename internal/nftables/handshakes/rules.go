@@ -98,6 +98,8 @@ func afterIPVS(table *nftables.Table) []nft.Chain {
 
 // recordSYN and recordACK take the packets of clients. via is the address to which IPVS sends them.
 func recordSYN(f nft.Family, p nft.TCPPacket, via nft.Operand) nft.Rule {
+	// With direct routing, the packets for all servers of a port have the same destination. Only the next hop
+	// tells the servers apart, so it is part of the key.
 	path := nft.Key(p.Daddr, p.DPort, via)
 	return f.Rule("SYN", p.FlagsAre(nft.TCPSYN|nft.TCPACK, nft.TCPSYN), path.NotIn(skipped.of(f)),
 		clients.add(f, nft.Key(p.Saddr, p.SPort)), waiting.add(f, path), recordAttempt(f, p))

@@ -18,6 +18,9 @@ func describeCounters(f nft.Family, singles, ranges []nftables.SetElement) nft.T
 	}
 	count := nft.ChainSpec{Name: "count"}
 	t.AddChain(table, count, countingRules(f, len(ranges) > 0)...)
+	// The counters have their own table and base chains. In the last hop's table they would cost slightly less,
+	// but each new agent replaces that table, and would reset them.
+	//
 	// The output chain has already counted packets that arrive on lo.
 	t.AddChain(table, nft.ChainSpec{Name: "prerouting", Hook: nftables.ChainHookPrerouting, Priority: countPriority},
 		nft.NewRule("translated", nft.IsDNATed(), nft.IIF.IsNot(nft.LoopbackIndex), count.Goto()))

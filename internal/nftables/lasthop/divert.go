@@ -48,6 +48,8 @@ func diversion(service netstate.ServiceKey, backends netstate.Backends) nft.Chai
 			f.Rule("left to a director", f.IdentityDNAT()))
 		return chain
 	}
+	// A director could send the connection back to this node, which already tracks it without DNAT and could no
+	// longer translate it. The node's clients therefore go straight to the pods of other nodes.
 	backends.Pods = backends.Remote
 	chain.Add(markForMasquerading(), choosePod(f, backends, slotsOf(backends)))
 	return chain

@@ -13,7 +13,7 @@ import (
 )
 
 // The rules in this file give the connections of selected pods a VIP as their source, before the network plugin
-// masquerades them. docs/dev/design-egress.md has the reasons.
+// masquerades them. docs/dev/design-egress.md describes the whole path.
 
 const (
 	// closedTimeout replaces conntrack's 120 s for the connections that would otherwise use up the ports.
@@ -229,11 +229,16 @@ func describeSource(vip netip.Addr, source netstate.EgressSource, hasTimeouts bo
 		t.Append(chain, nft.NewRule("the node has no ports", nft.Drop()))
 		return t
 	}
+	// Conntrack keeps a closed connection for 120 s, so 4,096 ports would allow only 34 connections per second to
+	// one server. A sysctl would shorten that time for the whole node. Instead, only the connections above a rate
+	// get the short timeout, and the others keep the usual protection.
 	if hasTimeouts {
 		frequent := nft.OverBurst(max(ports/portsPerRate, 1), ports/portsPerBurst)
 		t.Append(chain, nft.NewRule("frequent connections", nft.IsTCP(), frequent, nft.SetTimeout(shortTimeout())))
 	}
-	// A server in TIME_WAIT may answer a SYN with an ACK. The pod's reset frees that port, and no other.
+	// A port can return while the server still has its last connection in TIME_WAIT. The server may then answer
+	// the SYN with an ACK, upon which the pod resets the old connection and repeats its SYN. SNAT would choose
+	// another port with the same problem, so the repeated SYN gets the port that the reset has just freed.
 	samePort := nft.SNATToPort(vip, synKey(f).Map(retryMap(f).Name))
 	t.Append(chain,
 		f.Rule("repeated SYN", opensConnection(), nft.SkipInCopies(), samePort),

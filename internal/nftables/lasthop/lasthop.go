@@ -63,6 +63,9 @@ func (h *LastHop) Set(ctx context.Context, want netstate.LastHop) error {
 			return err
 		}
 	}
+	// A dump of conntrack may be running in the background. It must know the new pods before the rules give them
+	// flows, or it would delete those as stale. Reconcile comes after the rules instead, because the old ones
+	// would create a deleted flow again.
 	want.Retained = h.Flows().Expect(want, h.written == nil)
 	if want.Empty() {
 		if err := h.remove(); err != nil {
@@ -89,6 +92,8 @@ func (h *LastHop) replace(want netstate.LastHop) error {
 	first := nextStep(netstate.LastHop{}, want)
 	build := func(w *writer) error { return w.build(first) }
 	err := h.write(build)
+	// Before Linux 5.9, the kernel refuses a reset in prerouting, and the error does not name the rule. The table
+	// is therefore tried without resets. If that fails too, they were not the cause.
 	if !h.noReset && nft.IsUnsupported(err) {
 		h.noReset = true
 		if err = h.write(build); err != nil {

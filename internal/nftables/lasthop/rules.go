@@ -67,6 +67,8 @@ func delivery(noReset bool) []nft.Chain {
 			// The packet is tracked only for the sake of diverted flows, and no host port must capture it.
 			f.Rule("left to this node's IPVS", nft.IsFromLocalClient(), f.IdentityDNAT()),
 		)
+		// A node without this table would try to forward the probe, and return an ICMP error for its hop limit.
+		// The reset therefore tells a director that the rules exist, even while the agent restarts.
 		probes.Add(f.Rule("probe of a director", f.HopLimit().Is(1), isProbe, resetOrDrop(noReset)))
 		out.Add(skipUnknown, divertProcesses(f), toPods)
 	}
@@ -97,12 +99,16 @@ func afterDNAT(noReset bool) []nft.Chain {
 		in.Add(f.Rule("still for a VIP", f.ToVIP(), untranslatedChain.Goto()))
 		untranslated.Add(untranslatedRules(f)...)
 	}
+	// A director and a node learn of a change at different times, so a packet can arrive while there is no pod. A
+	// reset would fail the client, whereas its retransmission may succeed.
 	noPod.Add(nft.NewRule("clients retransmit", nft.DropUncounted()))
 	return []nft.Chain{
 		in,
 		noPod,
 		unknownChain.In(podsTable(),
-			// Conntrack does not translate such a segment, although it may know the connection.
+			// Conntrack does not translate an invalid segment, so it looks like one of an unknown connection. A
+			// reset would end a connection that works, so the segment is dropped. The FIN of an unknown connection
+			// is invalid too, however, so a retransmission does get the reset.
 			nft.NewRule("invalid segment", nft.CTState.Is(nft.StateInvalid), nft.IsFirstTransmission(), nft.Drop()),
 			nft.NewRule("the client must reconnect", nft.IsTCP(), resetOrDrop(noReset))),
 		translatedChain.In(podsTable(),

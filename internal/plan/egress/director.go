@@ -98,7 +98,8 @@ func (g *Grant) addReturns(s *plan.Snapshot, desired *plan.Desired, report *Repo
 	for _, name := range slices.Sorted(maps.Keys(podsOn)) {
 		agent, allocated := s.Nodes[name].Egress[g.Name], portsOf(report.Next.Ranges, name)
 		problem := g.checkNode(podsOn[name], allocated, agent, remedy)
-		// A node would route the replies for any other ports back to the VIP.
+		// A node without rules for a port would route its replies back to the VIP, where they would loop. A
+		// director therefore returns only the ports that the node's agent reports as well.
 		ports := g.layout.reserve(allocated).Intersect(reservedBy(agent))
 		route := g.routeTo(s.Key.Addr, nodes[name])
 		switch {

@@ -107,6 +107,8 @@ func (l layout) blocks() map[int]netstate.SourcePorts {
 func (l layout) allocate(previous, reported []v1alpha1.EgressRange, needy []string) []v1alpha1.EgressRange {
 	free := l.blocks()
 	var idle, busy []v1alpha1.EgressRange
+	// The status can be lost, as when a VirtualServer is restored from a backup, while nodes still use their
+	// ranges. The agents' reports therefore fill in for the nodes that it lacks.
 	for _, r := range slices.Concat(previous, reported) {
 		number := (int(r.Ports.First) - firstPort) / l.size
 		ports, available := free[number]
@@ -125,6 +127,8 @@ func (l layout) allocate(previous, reported []v1alpha1.EgressRange, needy []stri
 		return cmp.Or(cmp.Compare(b.Len(), a.Len()), cmp.Compare(a.First, b.First))
 	})
 	unused = slices.DeleteFunc(unused, func(ports netstate.SourcePorts) bool { return overlaps(reported, ports) })
+	// A node whose pods have left may get one again, and can then use its old range without waiting. An idle range
+	// therefore passes to another node only when no unused one is left.
 	for _, node := range needy {
 		switch {
 		case portsOf(busy, node).Len() > 0:

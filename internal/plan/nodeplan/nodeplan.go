@@ -190,6 +190,8 @@ func (p *Plan) AddService(s Service, previous map[netstate.DestinationKey]time.T
 			continue
 		case best == Serving:
 			since, ok := previous[key]
+			// A new agent cannot tell how long its pods have been serving. They keep the zero time, and so their
+			// full weight, because a restart must not shift traffic.
 			if !ok && previous != nil {
 				since = now
 			}
@@ -245,6 +247,8 @@ func (s *Service) finishing() (pods []netstate.Backend) {
 // failed returns the sorted pods whose open connections must be reset.
 func (s *Service) failed(best Rank) []netip.Addr {
 	vs := s.VirtualServer
+	// In these cases, the directors keep a failed server at weight 0, with its open connections. The node must not
+	// reset what they preserve.
 	if vs.Policy.Quiesce || vs.Service.Ordered() && (s.Key.Protocol != netstate.UDP || len(s.Ports) > 0) {
 		return nil
 	}

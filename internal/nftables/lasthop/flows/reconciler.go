@@ -105,6 +105,8 @@ func (r *Reconciler) recordPods(hop netstate.LastHop) {
 			used[pod.Addr] = true
 		}
 		for _, pod := range slices.Concat(backends.Failed, backends.Unused) {
+			// A pod that has never been in the rules has no flows from them. A new process cannot know which pods
+			// its predecessor used, so it assumes all of them.
 			if isFirst || r.usedPods[pod] {
 				used[pod] = true
 			}
@@ -117,6 +119,8 @@ func (r *Reconciler) recordPods(hop netstate.LastHop) {
 func (r *Reconciler) Reconcile() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	// The kernel walks its whole table for each dump, even with a filter. Apart from the audit, a dump therefore
+	// runs only after a change that can make a flow stale.
 	audit := !r.running && !time.Now().Before(r.auditAt)
 	if audit {
 		r.expected.addAudit(r.desired)
