@@ -37,8 +37,9 @@ pool:
     # Idle TCP connections stay open for 3 hours. The default of 15 minutes would end them before their first
     # keepalive, which Linux sends after 2 hours.
     tcpTimeout: 3h
-  # Groups spread the addresses over the directors. Use about twice the number of directors. The number is immutable,
-  # so omit it for an existing pool. Omit it with NAT gateways too.
+  # Groups divide the addresses among the directors, which you need only if one node cannot carry all incoming traffic.
+  # Use about twice the number of directors. The number is immutable, so omit it for an existing pool. Omit it with
+  # NAT gateways too.
   election: {groups: 6}
   # If the nodes are virtual machines that sometimes pause, enable this line to avoid needless failovers.
   # gossip: {probeInterval: 500ms}
