@@ -45,4 +45,4 @@ pool:
     # First run: kubectl -n lvs-operator-system create secret generic lvs-bgp --from-literal=router=PASSWORD
     - {name: router, address: 192.168.11.1, asn: 64512, passwordKey: router, bfd: {}}
   # If the nodes are virtual machines that sometimes pause, enable this line to avoid needless failovers.
-  # gossip: {probeInterval: 500ms}
+  # gossip: {probeInterval: 400ms}

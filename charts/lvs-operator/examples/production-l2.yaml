@@ -42,4 +42,4 @@ pool:
   # NAT gateways too.
   election: {groups: 6}
   # If the nodes are virtual machines that sometimes pause, enable this line to avoid needless failovers.
-  # gossip: {probeInterval: 500ms}
+  # gossip: {probeInterval: 400ms}
