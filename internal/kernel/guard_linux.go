@@ -202,6 +202,9 @@ func (g *Guard) adoptable(ctx context.Context) ([]netstate.GuardKey, error) {
 	}
 	for key := range ours {
 		for k := range g.index.get(key).guard {
+			// IPVS knows nothing of source ranges, limits or port ranges, and the flush has removed them from the
+			// kernel. Without the remembered entries, the rebuilt table would open a restricted service to
+			// everyone.
 			if k.Qualifies() || k.IsExtraPort() || k.EndPort != 0 {
 				entries = append(entries, k)
 			}
@@ -224,6 +227,8 @@ func (g *Guard) apply(ctx context.Context, changes ...netstate.GuardChange) erro
 	if g.missingModules().HasAny(nft.ModuleNFTables) {
 		return missingNFT(nft.ModuleNFTables)
 	}
+	// The rules of a feature exist only once an entry needs them. They go in first, because an entry without them
+	// would appear to be in effect while nothing reads it.
 	if err := g.installFeatures(ctx, changes); err != nil {
 		return err
 	}

@@ -30,7 +30,8 @@ func (c *Client) audit(ctx context.Context) (map[netstate.Key]*keyIndex, error) 
 		p := ensureKey(keys, netstate.Key{Addr: k.Addr})
 		p.addresses = append(p.addresses, k)
 	}
-	// The guard comes first, because listing it teaches the table the marks of services.
+	// IPVS lists a marked service only by its mark, and only the guard records the VIP and port behind it. The
+	// guard is therefore read first, which teaches the table those marks.
 	entries, err := c.Guard.nft.List(ctx)
 	if err != nil {
 		return nil, err

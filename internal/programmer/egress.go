@@ -35,6 +35,8 @@ func (w *Worker) syncEgress(ctx context.Context) error {
 			state.written = &inherited // A pool without egress needs no write.
 		}
 	}
+	// Each write replaces the ranges of all VIPs, but their plans arrive one by one after a restart. The previous
+	// process's ranges are included until then, or the replies to those VIPs would be dropped.
 	state.inherited = slices.DeleteFunc(state.inherited, func(r netstate.EgressReturn) bool { return !w.Store.awaitsPlan(r.VIP) })
 	returns := slices.Concat(state.inherited, w.plannedEgress(state.inherited))
 	if state.written != nil && slices.Equal(*state.written, returns) {

@@ -162,6 +162,8 @@ func (s *Store) setPlan(desired plan.Desired, confirmed bool) bool {
 	if e.confirmed && !confirmed {
 		return false
 	}
+	// A new revision makes the key count as not programmed until its next reconcile. Many updates leave the
+	// kernel's state as it is, and must not cause that.
 	if e.phase != planned || e.confirmed != confirmed || !equivalent(e.desired, desired) {
 		e.newRevision()
 	}
@@ -261,8 +263,11 @@ func (s *Store) finishJob(j *job, outcome Outcome, reports []gossip.HealthReport
 		outcome = outcome.notProgrammed(nil)
 	}
 	differs = outcome.differs(e.outcome)
+	// The kernel's state usually equals the plan, and one copy of each map saves memory with thousands of VIPs.
 	outcome.State = outcome.State.ShareMaps(e.desired.State)
 	e.outcome, e.reports = outcome, reports
+	// A failed reconcile leaves the previous state in the kernel, which still forwards. A VIP that has worked
+	// therefore stays announceable, unless it was removed to enforce its source ranges.
 	e.ready = (e.ready || outcome.forwards) && !j.withheld.withdraws(outcome.State)
 	if e.phase == removed && outcome.Programmed {
 		delete(s.entries, j.key)

@@ -114,6 +114,7 @@ func (r *repairer) repair(ctx context.Context, batch []drift.Change) error {
 		r.tunnels.ReportSettings(nil)
 	}
 	if r.reportAll(batch, affectsRules) {
+		// LastHop writes only what differs from its last write, and would find nothing to do.
 		r.hop.Invalidate()
 		rulesErr = r.hop.Set(ctx, r.rules)
 	}

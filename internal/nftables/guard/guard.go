@@ -105,6 +105,8 @@ func (g Guard) Ensure(
 	}
 	var added []netstate.GuardKey
 	if exists {
+		// A new process has no plans yet, and so asks for no feature. The existing entries still need their rules,
+		// without which source ranges would no longer be enforced.
 		want.Features = want.Features.withExisting(conn)
 	} else if added, err = entries(ctx); err != nil {
 		return nil, fmt.Errorf("building the guard: %w", err)
@@ -170,6 +172,7 @@ func (g Guard) Remove(ctx context.Context) error {
 	}
 	for _, table := range tables() {
 		conn.DelTable(table)
+		// Deleting a missing table fails its whole transaction, so each table gets one of its own.
 		if err := conn.Flush(); err != nil && !nft.IsUnsupported(err) {
 			return fmt.Errorf("removing the guard: %w", err)
 		}

@@ -25,6 +25,8 @@ type writer struct {
 // their pods.
 func (w *writer) build(want netstate.LastHop) error {
 	clients := readAffinity(w.conn, want)
+	// Deleting a table that does not exist would fail the whole transaction, so it is added first. The new table
+	// is in the same transaction, so no packet finds the node without rules.
 	w.conn.AddTable(podsTable())
 	w.conn.DelTable(podsTable())
 	if err := w.writeLayout(netstate.LastHop{}); err != nil {
@@ -88,6 +90,7 @@ func (w *writer) change(have, want netstate.LastHop) error {
 	if err := w.changeLayout(have, want); err != nil {
 		return err
 	}
+	// The elements of the verdict maps refer to these chains, which must therefore be queued before them.
 	for service, backends := range incoming.Services {
 		if err := describeService(service, backends).Queue(w.conn); err != nil {
 			return err

@@ -48,6 +48,8 @@ func (fs *filters) addChanges(before, after *desired) {
 		startsToTranslate := s.hasTargets() && !wasTranslated
 		losesLastPod := len(old.pods) > 0 && len(s.pods) == 0
 		switch {
+		// Clients may have been sending before the node had a pod. Their entries have no DNAT and would keep
+		// bypassing the new rules, so this filter includes untranslated flows.
 		case isUDP && startsToTranslate:
 			fs.add(filter)
 		case isUDP && s.losesBackend(old), losesLastPod, !isSubset(s.ended, old.ended):
@@ -88,7 +90,9 @@ func (fs *filters) addEgressChanges(before, after netstate.Egress) {
 	if before.Incomplete && knowsMore {
 		fs.add(conntrack.Filter{SNAT: true})
 	}
-	// These come second, because a client's flow would collide with the pod's outdated one again.
+	// The only pod's flow from a served port and a client's flow to that port can need the same addresses and
+	// ports. If the client's entry were deleted first, its next packet would collide with the pod's outdated entry
+	// again. The clients' filters therefore come second.
 	for vip, source := range after.Sources {
 		unchanged := sameSource(vip) && maps.Equal(before.Pods, after.Pods)
 		if len(source.Served) > 0 && !unchanged {
