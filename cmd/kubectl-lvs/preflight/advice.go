@@ -155,7 +155,7 @@ func poolItems(f *Facts, in *Installation) []checklistItem {
 	isVirtual := slices.ContainsFunc(f.Nodes.Value.Items, func(node corev1.Node) bool { return node.Labels[hypervisorLabel] == "true" })
 	return []checklistItem{
 		{
-			"pool.election.groups", "one node carries every VIP; to spread them, replace the pool as described in " +
+			"pool.election.groups", "one node carries every VIP; only if that is too much traffic for it, replace the pool as described in " +
 				manual.Cite("docs/guides/sizing.md#change-the-number-of-groups"),
 			pools(func(p *v1alpha1.DirectorPool) bool {
 				return p.Spec.BGP == nil && len(p.Spec.Gateways) == 0 && p.Spec.Election.Groups <= 1 && in.addressCount(p.Name) > 1
