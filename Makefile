@@ -31,7 +31,7 @@ IS_LINUX := $(filter Linux,$(shell uname -s))
 # Packages that also compile on macOS, with their tests.
 PORTABLE_PACKAGES := ./api/... ./cmd/kubectl-lvs/... ./cmd/manager/... ./controllers/... \
   $(addprefix ./internal/,cilium conditions election/... health ipam netstate plan/... removal telemetry/...) \
-  $(addprefix ./hack/,apidocs bench/chart image/... manifests tool typecheck) ./test/architecture ./test/docs ./test/goldenplans
+  $(addprefix ./hack/,apidocs bench/chart image/... manifests refdocs tool typecheck) ./test/architecture ./test/docs ./test/goldenplans
 # Packages whose tests need a kernel with IPVS: they run in two guests.
 KERNEL_PACKAGES_1 := ./internal/kernel ./internal/kernel/loopback ./internal/kernel/netdev ./internal/kernel/routetable ./internal/nftables/failstatic ./internal/nftables/guard ./internal/nftables/lasthop ./internal/flowcache/reconciler ./internal/telemetry/capture
 KERNEL_PACKAGES_2 := ./internal/director/evidence/hosts/probe ./internal/director/evidence/vipcheck ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/l2/vipprobe ./internal/l2/announce ./internal/realserver ./internal/agent/pods ./cmd/realserver/app ./test/rulesets ./test/modules
@@ -437,12 +437,13 @@ verify-tools:
 	@$(GO) run ./hack/tool golangci-lint-kube-api-linter controller-gen actionlint >/dev/null
 
 .PHONY: generate
-generate: ## Generate deep copies, CRDs, config/ from the chart, the API reference and the chart of takeover times.
+generate: ## Generate deep copies, CRDs, config/ from the chart, the reference pages and the chart of takeover times.
 	$(call tool,controller-gen) object paths=./api/...
 	$(call tool,controller-gen) crd paths=./api/... output:crd:dir=config/crd
 	cp config/crd/lvs-operator.io_*.yaml charts/lvs-operator/crds/
 	$(GO) run ./hack/manifests
 	$(GO) run ./hack/apidocs
+	$(GO) run ./hack/refdocs
 	$(GO) run ./hack/bench/chart
 
 .PHONY: notices

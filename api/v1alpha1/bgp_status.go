@@ -55,36 +55,51 @@ const (
 
 // Conditions that a Director has only if its pool uses BGP.
 const (
-	// ConditionRoutesAdvertised is True while at least one peer receives the director's routes.
-	// Otherwise the director hands over to one that has a peer.
+	// ConditionRoutesAdvertised indicates whether BGP peers receive the director's routes.
+	//
+	// If none does, the director hands over to one that has a peer.
 	ConditionRoutesAdvertised = "RoutesAdvertised"
-	// ConditionTablesMatch is False if a service with the scheduler mh has had other servers or
-	// weights than on the active director for 10 seconds.
+	// ConditionTablesMatch indicates whether the scheduler `mh` chooses the same servers as on the active director. It exists only
+	// with BGP.
 	ConditionTablesMatch = "TablesMatch"
-	// ConditionRoutePolicyEnforced exists if the pool sets withdraw, ranges or rackLabel. It is False while
-	// a director of the pool has a version that ignores them.
+	// ConditionRoutePolicyEnforced exists only if the pool sets `withdraw`, `ranges` or `rackLabel` for BGP.
 	ConditionRoutePolicyEnforced = "RoutePolicyEnforced"
 )
 
 // Reasons that concern BGP.
 const (
-	// ReasonAdvertised means that routers may send the director its share of the traffic.
+	// ReasonAdvertised means that at least one peer receives the routes.
+	//   - Director RoutesAdvertised (True)
 	ReasonAdvertised = "Advertised"
-	// ReasonLastResort means that routers prefer the other directors.
+	// ReasonLastResort means that routers prefer other directors, because this one lacks connections, is cordoned, or cannot serve
+	// some VIPs.
+	//   - Director RoutesAdvertised (True)
 	ReasonLastResort = "LastResort"
-	// ReasonNoBGPSession means that no session is established, or none for a VIP's family.
+	// ReasonNoBGPSession means that no session is established, so the director hands over.
+	//   - Director RoutesAdvertised (False)
+	//   - VirtualServer Programmed (False): The VIP needs BGP, and the active director has no session for it.
 	ReasonNoBGPSession = "NoBGPSession"
-	// ReasonDifferentNetwork means that the director is not on the active director's L2 network, or that
-	// the active director is not on a VIP's.
+	// ReasonDifferentNetwork means that the active director is on another L2 network, so this one advertises nothing.
+	//   - Director RoutesAdvertised (False)
+	//   - VirtualServer Programmed (False): The VIP belongs to one rack's network, but the active director is in another.
 	ReasonDifferentNetwork = "DifferentNetwork"
-	// ReasonSessionMissing means that a director of a pool with gateways lacks a session, and so hands over to one that has all.
+	// ReasonSessionMissing means that a session is down in a pool with gateways, so the director hands over to one that has all.
+	//   - Director RoutesAdvertised (True)
 	ReasonSessionMissing = "SessionMissing"
-	// ReasonRouteDamped means that a VIP's route returns later, because it was withdrawn repeatedly.
+	// ReasonRouteDamped means that the VIP's route was withdrawn repeatedly, so it returns only after up to 160 s.
+	//   - VirtualServer Programmed (False)
 	ReasonRouteDamped = "RouteDamped"
-	// ReasonEnforced and ReasonOlderDirector are the reasons of ConditionRoutePolicyEnforced.
-	ReasonEnforced      = "Enforced"
+	// ReasonEnforced means that all directors apply the pool's BGP settings.
+	//   - Director RoutePolicyEnforced (True)
+	//   - Director KernelAnswers (False): The nftables rules that answer are unavailable, and a range has `announce: BGP`.
+	ReasonEnforced = "Enforced"
+	// ReasonOlderDirector means that a director's version ignores some BGP settings.
+	//   - Director RoutePolicyEnforced (False)
 	ReasonOlderDirector = "OlderDirector"
-	// ReasonTablesMatch and ReasonTablesDiffer are the reasons of ConditionTablesMatch.
-	ReasonTablesMatch  = "TablesMatch"
+	// ReasonTablesMatch means that no table differs.
+	//   - Director TablesMatch (True)
+	ReasonTablesMatch = "TablesMatch"
+	// ReasonTablesDiffer means that a table has differed for 10 s, so connections may break if they change directors.
+	//   - Director TablesMatch (False)
 	ReasonTablesDiffer = "TablesDiffer"
 )

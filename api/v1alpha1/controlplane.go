@@ -5,16 +5,20 @@ package v1alpha1
 // a partly applied change of the DirectorPool cannot remove the VIP. Deleting the object releases the VIP.
 const ControlPlaneName = "control-plane"
 
-// ConditionHandoverReady exists only on the API server's VirtualServer. It indicates whether the previous owner
-// of the address may release it: the directors would then announce it, and an API server would answer.
+// ConditionHandoverReady indicates whether the previous owner of the API server's VIP, such as kube-vip, may release it.
+//
+// It exists only on the API server's VirtualServer. While it is True and the previous owner still has the address, Ready is
+// absent, so that helm --wait returns.
 const ConditionHandoverReady = "HandoverReady"
 
 // Reasons for ConditionHandoverReady, in addition to ReasonReady and ReasonNotAccepted.
 const (
-	// ReasonDirectorsPending means that a director lacks the flag --control-plane, or that no control plane node
-	// has a Ready director.
+	// ReasonDirectorsPending means that no control plane node has a Ready director, or a director could not serve the VIP yet. It
+	// may lack the flag --control-plane or a BGP session.
+	//   - VirtualServer HandoverReady (False)
 	ReasonDirectorsPending = "DirectorsPending"
 
 	// ReasonAPIServersPending means that no node has both an agent's rules and a ready API server.
+	//   - VirtualServer HandoverReady (False)
 	ReasonAPIServersPending = "APIServersPending"
 )

@@ -16,26 +16,33 @@ const CapabilityEgress Capability = "Egress"
 // connection outside NodeEgress.Ports unless all directors of the pool list it.
 const CapabilityReservedPorts Capability = "ReservedPorts"
 
-// ConditionEgressReady indicates whether all selected pods can open connections from a VirtualServer's addresses.
-// ConditionServiceEgressReady repeats it on a Service. Both are absent without egress.
+// Condition types for egress.
 const (
-	ConditionEgressReady        = "EgressReady"
+	// ConditionEgressReady indicates whether all selected pods can connect from the VIP. It is absent without egress.
+	ConditionEgressReady = "EgressReady"
+	// ConditionServiceEgressReady repeats the VirtualServer's `EgressReady` on a Service.
 	ConditionServiceEgressReady = "lvs-operator.io/EgressReady"
 )
 
 // Reasons that only ConditionEgressReady has.
 const (
-	// ReasonEgressNotAllowed means that the DirectorPool does not grant egress, or that namespaces share the address.
+	// ReasonEgressNotAllowed means that the pool does not grant egress, or another namespace shares the address.
+	//   - VirtualServer EgressReady (False)
 	ReasonEgressNotAllowed = "EgressNotAllowed"
-	// ReasonEgressUnsupported means that egress cannot work with the pool, the forwarding method, a node or a pod.
+	// ReasonEgressUnsupported means that the pool, the forwarding method, a node or a pod cannot use egress.
+	//   - VirtualServer EgressReady (False)
 	ReasonEgressUnsupported = "EgressUnsupported"
 	// ReasonNoPortRange means that more nodes have selected pods than there are ranges of source ports.
+	//   - VirtualServer EgressReady (False)
 	ReasonNoPortRange = "NoPortRange"
-	// ReasonPortsExhausted means that a node has nearly no source port left for one server.
+	// ReasonPortsExhausted means that a node uses 95% of its source ports for one server.
+	//   - VirtualServer EgressReady (False)
 	ReasonPortsExhausted = "PortsExhausted"
-	// ReasonRepliesNotReturned means that packets for a node's source ports do not reach the node.
+	// ReasonRepliesNotReturned means that a node is down, or its probes do not return through the active director.
+	//   - VirtualServer EgressReady (False)
 	ReasonRepliesNotReturned = "RepliesNotReturned"
-	// ReasonServersSilent means that a few servers answer none of a node's new connections. They may be down.
+	// ReasonServersSilent means that a few servers, which may be down, answer none of a node's new connections.
+	//   - VirtualServer EgressReady (Unknown)
 	ReasonServersSilent = "ServersSilent"
 )
 

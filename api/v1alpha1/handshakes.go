@@ -1,20 +1,23 @@
 package v1alpha1
 
-// ConditionHandshakesComplete is present on a Ready VirtualServer while clients keep connecting to one of
-// its TCP ports and no handshake completes. It is never True, and does not affect ConditionReady.
-// ConditionServiceHandshakesComplete repeats it on a Service.
+// Condition types for failing handshakes.
 const (
-	ConditionHandshakesComplete        = "HandshakesComplete"
+	// ConditionHandshakesComplete exists only while all handshakes on a TCP port fail. It is never True, and does not affect
+	// `Ready`.
+	ConditionHandshakesComplete = "HandshakesComplete"
+	// ConditionServiceHandshakesComplete repeats the VirtualServer's `HandshakesComplete` on a Service.
 	ConditionServiceHandshakesComplete = "lvs-operator.io/HandshakesComplete"
 )
 
 // Reasons of ConditionHandshakesComplete.
 const (
-	// ReasonTargetPortClosed means that the pods also reset the director's probes.
+	// ReasonTargetPortClosed means that the pods refuse connections, including the director's probes.
+	//   - VirtualServer HandshakesComplete (False)
 	ReasonTargetPortClosed = "TargetPortClosed"
-	// ReasonHandshakesStopped means that one of the failing clients could connect before.
+	// ReasonHandshakesStopped means that one of the failing clients could connect within the last hour.
+	//   - VirtualServer HandshakesComplete (False)
 	ReasonHandshakesStopped = "HandshakesStopped"
-	// ReasonClientsUnanswered has the status Unknown. The port may be broken, or a policy may rightly
-	// refuse all clients that have tried.
+	// ReasonClientsUnanswered means that the port is broken, or a policy rightly refuses all clients that have tried.
+	//   - VirtualServer HandshakesComplete (Unknown)
 	ReasonClientsUnanswered = "ClientsUnanswered"
 )

@@ -32,20 +32,26 @@ type SecondaryInterface struct {
 
 // Conditions that a Director has only if its pool uses the feature.
 const (
-	// ConditionInterfacesReady is False if a secondary interface with a VIP or gateway has failed.
-	// The director then hands over to one whose interfaces work.
+	// ConditionInterfacesReady indicates whether the secondary interfaces work. It is Unknown with the reverse path filter reasons
+	// of a VirtualServer's `Ready`.
+	//
+	// While it is False, the director hands over to one whose interfaces work.
 	ConditionInterfacesReady = "InterfacesReady"
 
-	// ConditionGatewaysReady is True if the director can announce all gateways of its pool.
+	// ConditionGatewaysReady indicates whether the director can announce the pool's NAT gateways. A gateway can also fail for the
+	// same reasons as a VIP.
 	ConditionGatewaysReady = "GatewaysReady"
 )
 
 // Reasons that concern secondary interfaces and gateways.
 const (
 	// ReasonNeighborsSilent means that an interface has carrier, but no known host answers on it.
+	//   - Director InterfacesReady (False or Unknown)
+	//   - VirtualServer Ready (False): No known host answers on the VIP's interface.
 	ReasonNeighborsSilent = "NeighborsSilent"
 
 	// ReasonGatewayUnusable means that a gateway is on none of the director's networks, or is a
 	// reserved address.
+	//   - Director GatewaysReady (False)
 	ReasonGatewayUnusable = "GatewayUnusable"
 )

@@ -35,26 +35,29 @@ type Gateway struct {
 
 // Reasons that concern the forwarding method NAT.
 const (
-	// ReasonNoGateway excludes a real server because the DirectorPool has no gateway on the
-	// interface that leads to it.
+	// ReasonNoGateway means that NAT needs a gateway on the interface to the server, and the pool has none.
+	//   - Excluded real server
 	ReasonNoGateway = "NoGateway"
 
-	// ReasonPortNotTranslatable excludes a real server that has another port than the VIP. IPVS does
+	// ReasonPortNotTranslatable means that NAT with persistence cannot change the port beside kube-proxy's `ipvs` mode. IPVS does
 	// not translate the port of a persistent service that uses a firewall mark.
+	//   - Excluded real server
 	ReasonPortNotTranslatable = "PortNotTranslatable"
 
-	// ReasonNoReply means that a real server receives connections, but none of its replies pass
-	// through the director.
+	// ReasonNoReply means that a real server behind NAT receives connections, but no reply passes through the director.
+	//   - VirtualServer Ready (False)
+	//   - VirtualServer EgressReady (False): None of a node's TCP connections to five or more servers is answered.
 	ReasonNoReply = "NoReply"
 
-	// ReasonForwardingDisabled means that the director's node does not forward the packets of real
-	// servers.
+	// ReasonForwardingDisabled means that the director's node does not forward the packets of real servers behind NAT.
+	//   - VirtualServer Programmed (False)
 	ReasonForwardingDisabled = "ForwardingDisabled"
 
-	// ReasonRepliesDropped means that a firewall on the director's node drops the replies of real
-	// servers.
+	// ReasonRepliesDropped means that the director's firewall drops the replies of real servers behind NAT.
+	//   - VirtualServer Ready (False)
 	ReasonRepliesDropped = "RepliesDropped"
 
-	// ReasonFTPHelperLoaded means that the kernel module ip_vs_ftp breaks passive FTP through NAT.
+	// ReasonFTPHelperLoaded means that the kernel module `ip_vs_ftp` breaks passive FTP through NAT.
+	//   - VirtualServer Ready (False)
 	ReasonFTPHelperLoaded = "FTPHelperLoaded"
 )

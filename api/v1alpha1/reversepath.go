@@ -2,14 +2,18 @@ package v1alpha1
 
 // Reasons for an IPv6 reverse path filter in a node's firewall, such as firewalld's IPv6_rpfilter. None moves a VIP.
 const (
-	// ReasonReversePathFiltered means that the filter drops the IPv6 traffic of a node's pods: the connections
-	// of clients, or the replies of egress.
+	// ReasonReversePathFiltered means that a reverse path filter drops IPv6 traffic of a node's pods. That is the connections of
+	// clients, or the replies of egress.
+	//   - VirtualServer Ready (False)
+	//   - VirtualServer EgressReady (False)
+	//   - RealServerNode ConnectionsTracked (False)
 	ReasonReversePathFiltered = "ReversePathFiltered"
-	// ReasonLocalClientsFiltered means that the filter drops only the replies from an IPv6 VIP to clients on a
-	// director's own node. A VirtualServer with this reason is Ready.
+	// ReasonLocalClientsFiltered means that a reverse path filter drops only the IPv6 replies to clients on the director's own
+	// node.
+	//   - VirtualServer Ready (True)
 	ReasonLocalClientsFiltered = "LocalClientsFiltered"
-	// ReasonPossiblyFiltered means that it depends on the client whether the filter drops its connections to a
-	// node's pods. A VirtualServer with this reason is Ready.
+	// ReasonPossiblyFiltered means that a reverse path filter may drop the IPv6 connections of some clients.
+	//   - VirtualServer Ready (True)
 	ReasonPossiblyFiltered = "PossiblyFiltered"
 )
 

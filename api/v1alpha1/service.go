@@ -32,41 +32,48 @@ const (
 	AnnotationAssignedAddresses = "lvs-operator.io/assigned-addresses"
 )
 
-// ConditionAddressReady indicates whether a Service has an announced address for each of its
-// families. An address stays in the Service's status while it is temporarily not announced.
+// ConditionAddressReady indicates whether the Service has an announced address for each of its families.
+//
+// An address stays in the Service's status while it is temporarily not announced.
 const ConditionAddressReady = "lvs-operator.io/AddressReady"
 
 // Reasons for ConditionAddressReady on a Service that has an address.
 const (
-	// ReasonAnnounced means that directors have announced the Service's addresses.
+	// ReasonAnnounced means that directors announce the addresses.
+	//   - Service AddressReady (True)
 	ReasonAnnounced = "Announced"
 	// ReasonNotAnnounced means that an address is assigned but not announced yet.
+	//   - Service AddressReady (False)
 	ReasonNotAnnounced = "NotAnnounced"
-	// ReasonAddressOutsideRange means that the Service keeps an address that no DirectorPool offers
-	// it anymore. The address still works.
+	// ReasonAddressOutsideRange means that the Service keeps a working address that no range offers it anymore.
+	//   - Service AddressReady (True)
 	ReasonAddressOutsideRange = "AddressOutsideRange"
 )
 
-// ConditionServiceReady indicates whether each port of a Service has an endpoint that receives
-// connections. If it is False, the reason is ReasonNoReadyEndpoints, ReasonAnswersLost, or a reason
-// copied from a VirtualServer or ConditionAddressReady.
+// ConditionServiceReady indicates whether each port has an endpoint that receives connections. Its other reasons come from
+// `AddressReady` and the VirtualServer. It keeps its last value while all directors are down.
 const ConditionServiceReady = "lvs-operator.io/Ready"
 
-// ReasonNoReadyEndpoints means that a Service is delegated to kube-proxy, and that one of its ports
-// has no ready endpoint.
+// ReasonNoReadyEndpoints means that kube-proxy forwards the Service, and a port has no ready endpoint.
+//   - Service Ready (False)
+//   - VirtualServer Ready (False)
 const ReasonNoReadyEndpoints = "NoReadyEndpoints"
 
-// ConditionBalancingApplied indicates whether a Service's VirtualServers have the settings in its
-// AnnotationBalancing. It is absent without that annotation, and does not affect ConditionServiceReady.
+// ConditionBalancingApplied indicates whether the annotation `lvs-operator.io/balancing` is in effect.
+//
+// It is absent without that annotation, and does not affect ConditionServiceReady.
 const ConditionBalancingApplied = "lvs-operator.io/BalancingApplied"
 
 // Reasons for ConditionBalancingApplied, in addition to ReasonPending.
 const (
-	// ReasonBalancingApplied means that the VirtualServers have all declared settings.
+	// ReasonBalancingApplied means that the settings are in effect.
+	//   - Service BalancingApplied (True)
 	ReasonBalancingApplied = "BalancingApplied"
 	// ReasonBalancingInvalid means that the annotation is refused, and the last good settings apply.
+	//   - Service BalancingApplied (False)
 	ReasonBalancingInvalid = "BalancingInvalid"
-	// ReasonBalancingIgnored means that the VirtualServers have the settings, but some have no effect.
+	// ReasonBalancingIgnored means that a setting has no effect with `mh` or `ClusterProxy`.
+	//   - Service BalancingApplied (False)
 	ReasonBalancingIgnored = "BalancingIgnored"
 )
 
@@ -83,6 +90,7 @@ func AddressClaimName(addr netip.Addr) string {
 	return strings.ReplaceAll(addr.StringExpanded(), ":", "-")
 }
 
-// ReasonTrafficPolicyLocal means that a Service is delegated to the cluster's service proxy, and works
-// only while the active director's node has an endpoint.
+// ReasonTrafficPolicyLocal means that kube-proxy forwards a Service with the policy `Local`, which works only while the active
+// director's node has an endpoint.
+//   - Service AddressReady (False)
 const ReasonTrafficPolicyLocal = "TrafficPolicyLocal"

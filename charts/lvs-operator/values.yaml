@@ -1,288 +1,343 @@
-# Default values. values.schema.json rejects unknown keys. See docs/reference/chart-values.md.
-# For a new installation, copy examples/values.yaml instead of this file.
+# Default values. values.schema.json rejects unknown keys. For a new installation, copy examples/values.yaml instead of this file.
+# The first paragraph of each comment is the source of docs/reference/chart-values.md. Read that page before you change a value.
 
-# For the condition of an umbrella chart's dependency. It has no other use.
+# The condition for an umbrella chart's dependency. A change to `false` removes the operator and its pool without
+# restoring the nodes.
 enabled: true
 
-# Replaces the prefix of all object names, which is the release's name plus lvs-operator if that
-# lacks it. It cannot change after the installation.
+# The prefix of all object names, which by default comes from the release's name. A change is refused.
 fullnameOverride: ""
 
-# Additional labels for all objects and pods, except the CustomResourceDefinitions. Selectors do not use them.
+# Labels for all objects and pods, except the CRDs. A change replaces all pods.
 commonLabels: {}
 
+# The CustomResourceDefinitions. A change does not affect traffic.
 crds:
-  # Upgrade the CustomResourceDefinitions with the release, in a Job that runs first. They are never
-  # deleted or downgraded. Helm creates missing ones on installation in either case.
+  # Upgrades the CRDs with the release, in a Job that runs first.
+  #
+  # They are never deleted or downgraded. Helm creates missing ones on installation in either case.
   enabled: false
 
+# The image of all components. A change replaces all pods.
 image:
-  # Image name without the tag. The registry lvs-operator.local is a placeholder; use your own.
+  # The name without the tag. The registry lvs-operator.local is a placeholder; use your own.
   repository: lvs-operator.local/lvs-operator
-  # Image tag. Defaults to dev, also after helm package. Only in the chart of a release does it default to that version.
+  # Defaults to the version in the chart of a release, and otherwise to `dev`.
   tag: ""
-  # Image digest, as sha256:HEX. It takes precedence over the tag.
+  # A digest, as `sha256:HEX`. It takes precedence over the tag.
   digest: ""
+  # As in a pod.
   pullPolicy: IfNotPresent
 
-# Image pull Secrets, as [{name: NAME}].
+# Secrets, as `[{name: NAME}]`. A change replaces all pods.
 imagePullSecrets: []
 
-# The format of the logs of directors, agents and the manager: text or json.
+# `text` or `json`. A change replaces all pods.
 logFormat: text
 
-# Addresses for Services of type LoadBalancer, such as 192.168.11.200-192.168.11.220 or
-# 192.168.11.192/27. For several ranges, use a list: --set 'range={FIRST,SECOND}'.
-# Setting it installs the manager and adds the addresses to the DirectorPool.
-# An upgrade without this value keeps a pool that is in use. To delete the pool, set it to "".
+# Addresses for Services, such as `192.168.11.200-192.168.11.220` or `192.168.11.192/27`, or a list of them. Setting
+# it installs the manager and creates the pool. A change leaves Services their addresses, unless
+# `services.followRanges` is set, but a new first entry can change the primary interface. To delete the pool, set it
+# to `""`.
+#
+# On the command line, write a list as --set 'range={FIRST,SECOND}'. An upgrade without this value keeps a pool that
+# is in use.
 range: null
 
-# A VIP for this cluster's API servers. Read docs/guides/control-plane.md first.
+# A VIP for this cluster's API servers. Read docs/guides/control-plane.md first. A change that could remove a working
+# VIP is refused.
 controlPlane:
-  # The VIP. Setting it installs the manager, which makes all control plane nodes directors.
+  # The VIP. Setting it makes all control plane nodes directors, and requires the agents.
   address: null
   # The port of the API servers and of the VIP.
   port: 6443
-  # Further TCP ports of the control plane nodes, such as [9345] for RKE2.
+  # Further TCP ports, such as `[9345]` for RKE2. Removing one ends its connections.
   extraPorts: []
 
+# How the manager handles Services of type LoadBalancer. A change replaces the manager. A Service that it no longer
+# handles loses its address.
 services:
-  # Install the manager even without range, for ranges in pool.allow or your own DirectorPools.
+  # Installs the manager without `range`, for ranges in `pool.allow` or your own DirectorPools.
   enabled: false
-  # Assign addresses to Services without a loadBalancerClass. null means true if range is set.
+  # Handles Services without a `loadBalancerClass`. It is true by default if `range` is set.
+  #
   # Services of the class lvs-operator.io/lvs always get an address.
   withoutClass: null
-  # Additional loadBalancerClass values to handle, such as that of a previous load balancer.
+  # Classes to handle besides `lvs-operator.io/lvs`, such as that of a previous load balancer.
+  #
   # The class of an existing Service is immutable.
   extraClasses: []
-  # What handles connections from pods and nodes to a Service's address: Directors, ClusterProxy or Auto.
-  # Auto, which is recommended, uses kube-proxy for the Services that need no feature of the directors. With
-  # ClusterProxy, NetworkPolicies treat client pods as they do behind MetalLB. See docs/guides/network-plugins.md.
+  # What forwards connections from pods and nodes: `Directors`, `ClusterProxy` or `Auto`. `Auto` is recommended, and
+  # uses kube-proxy for Services that need no feature of the directors. A change can end those connections. See
+  # docs/guides/traffic-policies.md.
+  #
+  # With ClusterProxy, NetworkPolicies treat client pods as they do behind MetalLB.
   internalClients: Directors
-  # ClusterProxy lets kube-proxy forward all Services, for nodes behind a VPN or an anti-spoofing filter. Pods then see
-  # a node's address instead of the client's, and a failover ends open connections. A Service's annotation takes
-  # precedence, and a Service with the policy Local, egress or balancing settings keeps the directors' forwarding.
-  # Setting or removing the value keeps the Services' addresses, but can end their open connections.
+  # `ClusterProxy` lets kube-proxy forward all Services, for nodes behind a VPN or an anti-spoofing filter. Pods then do
+  # not see the client's address. A change can end open connections.
+  #
+  # A failover then ends open connections too. A Service's annotation takes precedence, and a Service with the policy
+  # Local, egress or balancing settings keeps the directors' forwarding.
   forwardingMethod: null
-  # Replace an automatically assigned address that is no longer in any range, as after a change of the IPv6 prefix.
-  # Connections to the old address end. Requested addresses stay, and a missing pool or family moves nothing.
+  # Replaces an automatically assigned address that is no longer in any range, which ends its connections. A change to
+  # `true` does so at once.
+  #
+  # It is meant for a changing IPv6 prefix. Requested addresses stay, and a missing pool or family moves nothing.
   followRanges: false
-  # Number of nodes that the manager labels as directors if you have labeled none. 0 disables this.
+  # How many nodes the manager labels as directors if you have labeled none. 0 disables this. A change can move
+  # directors.
   directors: 3
-  # Let a node with the label node.kubernetes.io/exclude-from-external-load-balancers, such as a control plane node,
-  # become the standby if only one other node can be a director. This is recommended; open that node's firewall first.
+  # Lets a node that is excluded from load balancers, such as a control plane node, become the standby if only one other
+  # node can be a director. This is recommended; open that node's firewall first. A change can move directors.
+  #
+  # Such a node has the label node.kubernetes.io/exclude-from-external-load-balancers.
   excludedStandby: false
-  # Load balancers whose Service annotations are honored. lvs-operator.io annotations take precedence.
+  # Load balancers whose Service annotations are honored. A change can give a Service another address.
+  #
+  # The annotations of lvs-operator.io take precedence.
   readAnnotations: [cilium, kube-vip, metallb, purelb]
-  # The manager's log level: debug, info, warn or error.
+  # The default of `manager.logLevel`.
   logLevel: info
 
-# The Deployment that assigns addresses to Services. Forwarding does not depend on it.
+# The Deployment that assigns addresses to Services. A change does not affect traffic.
 manager:
-  # One replica is the leader and the others are standbys. Each needs its own node, because
-  # they use host ports.
+  # One replica leads, and the others are standbys. Each needs its own node.
   replicas: 1
+  # As in a pod.
   nodeSelector:
     kubernetes.io/os: linux
-  # A manager on a failed node is replaced after 30 s instead of the default 5 minutes.
+  # A manager on a failed node is replaced after 30 s instead of 5 minutes.
   tolerations:
   - key: node-role.kubernetes.io/control-plane
     operator: Exists
   - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
   - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
+  # As in a pod.
   affinity: {}
+  # As in a pod.
   priorityClassName: system-cluster-critical
-  # Metrics port on the node's address.
+  # Listens on the node's address.
   metricsPort: 7962
-  # Liveness and readiness port on 127.0.0.1.
+  # Listens on 127.0.0.1.
   healthPort: 7963
+  # The memory limit is required, and a CPU limit is not allowed.
   resources:
-    # The memory limit is required: it sets GOMEMLIMIT.
     requests:
       cpu: 20m
       memory: 64Mi
     limits:
       memory: 256Mi
-  # Log level: debug, info, warn or error. Defaults to services.logLevel.
+  # Defaults to `services.logLevel`.
   logLevel: ""
-  # Additional command-line arguments.
+  # Additional arguments.
   extraArgs: []
-  # Additional environment variables, volumes and mounts, as in a pod.
+  # As in a pod.
   extraEnv: []
+  # As in a pod.
   extraVolumes: []
+  # As in a pod.
   extraVolumeMounts: []
-  # Additional pod annotations and labels.
+  # As in a pod.
   podAnnotations: {}
+  # As in a pod.
   podLabels: {}
 
-# The DaemonSet that programs IPVS and announces the VIPs.
+# The DaemonSet that programs IPVS and announces the VIPs. A change replaces the directors one at a time, and each
+# hands its VIPs over first.
+#
+# With BGP, that can remove every route. See docs/guides/bgp.md#replace-directors-one-at-a-time.
 director:
-  # Nodes that run a director. Each DirectorPool selects its members among them. Additional keys
-  # restrict the manager's choice: it adds lvs-operator.io/director only to nodes that match them.
+  # Nodes that run a director. A change removes a director that no longer matches, without waiting for a new one. Helm
+  # merges your keys with the default:
+  # - With `{zone: dmz}`, the manager chooses among the nodes that have that label.
+  # - With `{lvs-operator.io/director: null, role: lb}`, the nodes with `role=lb` run directors. If there are none, the
+  #   manager writes that label, unless it belongs to `kubernetes.io` or `k8s.io`.
+  # - With `{lvs-operator.io/director: null, role: lb, zone: dmz}`, the nodes with both labels run directors, and the
+  #   manager writes none.
   nodeSelector:
     lvs-operator.io/director: "true"
-  # By default, directors tolerate all taints.
+  # A director that loses its toleration leaves without restoring its node.
   tolerations:
   - operator: Exists
-  # Prefer nodeSelector, because a director that affinity evicts does not restore its node.
+  # Prefer `nodeSelector`, because a director that affinity evicts does not restore its node.
   affinity: {}
+  # As in a pod.
   priorityClassName: system-node-critical
-  # Defaults to {type: RollingUpdate, rollingUpdate: {maxUnavailable: 1}}. maxSurge must be 0.
+  # Defaults to a rolling update of one pod at a time. `maxSurge` must be 0. With `OnDelete`, a change waits until you
+  # delete each pod.
   updateStrategy: {}
-  # Additional command-line arguments.
+  # Additional arguments.
   extraArgs: []
-  # Additional environment variables, volumes and mounts, as in a pod.
+  # As in a pod.
   extraEnv: []
+  # As in a pod.
   extraVolumes: []
+  # As in a pod.
   extraVolumeMounts: []
-  # Metrics port on the node's address.
+  # Listens on the node's address.
   metricsPort: 7957
-  # Liveness and readiness port on 127.0.0.1.
+  # Listens on 127.0.0.1.
   healthPort: 7958
+  # Raise the CPU request on busy nodes, because a starved director loses its Lease. The memory limit is required, and a
+  # CPU limit is not allowed.
+  #
+  # The memory limit of each component sets GOMEMLIMIT.
   resources:
-    # A director that gets no CPU time for a Lease duration loses the Lease. The CPU request
-    # guarantees its share on a busy node, and a CPU limit is not allowed. The memory limit is
-    # required: it sets GOMEMLIMIT.
     requests:
       cpu: 200m
       memory: 64Mi
     limits:
       memory: 512Mi
-  # Log level: debug, info, warn or error.
+  # `debug`, `info`, `warn` or `error`.
   logLevel: info
-  # The IPVS connection table gets 2^N buckets when the module ip_vs is next loaded. N is from 8 to 20;
-  # 0 keeps the kernel's default, usually 12. An init container then writes to the host's
-  # /run/modprobe.d, which is equivalent to root on the node. See docs/guides/sizing.md.
+  # Gives the IPVS connection table 2^N buckets, with N from 8 to 20; 0 keeps the kernel's default. An init container
+  # then writes to the host's `/run/modprobe.d`, which is equivalent to root on the node. A change applies when the node
+  # reboots. See docs/guides/sizing.md.
   connectionTableBits: 0
-  # Deprecated and no longer required. Avoids firewall marks if kube-proxy runs in ipvs mode and
-  # its ipvs.excludeCIDRs covers every VIP.
+  # Deprecated. Avoids firewall marks if kube-proxy's `ipvs.excludeCIDRs` covers every VIP. A change can end open
+  # connections.
   kubeProxyExcludesVIPs: false
-  # Additional pod annotations and labels.
+  # As in a pod.
   podAnnotations: {}
+  # As in a pod.
   podLabels: {}
 
-# The agents, which prepare pods as real servers (docs/guides/pods.md). Without them, pods cannot
-# be real servers.
+# The agents, which prepare pods as real servers. A change replaces the agents. Pods on a node that loses its agent
+# stop being real servers.
 realServer:
+  # Runs the agents.
   enabled: true
-  # Nodes that run an agent. Include every node whose pods are real servers.
+  # Include every node whose pods are real servers.
   nodeSelector:
     kubernetes.io/os: linux
+  # As in a pod.
   tolerations:
   - operator: Exists
+  # As in a pod.
   priorityClassName: system-node-critical
-  # Defaults to {type: RollingUpdate, rollingUpdate: {maxUnavailable: 10%}}. maxSurge must be 0.
+  # Defaults to a rolling update of 10% at a time. `maxSurge` must be 0.
   updateStrategy: {}
-  # Additional command-line arguments.
+  # Additional arguments.
   extraArgs: []
-  # Additional environment variables, volumes and mounts, as in a pod.
+  # As in a pod.
   extraEnv: []
+  # As in a pod.
   extraVolumes: []
+  # As in a pod.
   extraVolumeMounts: []
-  # Path of the container runtime's socket; its directory is mounted. If empty, the agent detects
-  # the socket of K3s, RKE2, containerd or CRI-O. Without a socket, the agent still becomes Ready
-  # but cannot prepare pods for direct routing.
+  # The container runtime's socket, which direct routing needs. By default, the agent detects that of K3s, RKE2,
+  # containerd or CRI-O.
+  #
+  # Its directory is mounted. Without a socket, the agent still becomes Ready.
   criSocket: ""
-  # Directory of the pod network namespaces, if it is not /run/netns. With containerd's
-  # netns_mounts_under_state_dir, use /run/containerd/io.containerd.grpc.v1.cri/netns. With CRI-O's
-  # namespaces_dir, use its subdirectory netns.
+  # The directory of the pods' network namespaces, if it is not `/run/netns`. With containerd's
+  # `netns_mounts_under_state_dir`, use `/run/containerd/io.containerd.grpc.v1.cri/netns`. With CRI-O's
+  # `namespaces_dir`, use its subdirectory `netns`.
   netnsDir: ""
-  # Metrics port on the node's address.
+  # Listens on the node's address.
   metricsPort: 7960
-  # Liveness and readiness port on 127.0.0.1.
+  # Listens on 127.0.0.1.
   healthPort: 7961
+  # The memory limit is required, and a CPU limit is not allowed.
   resources:
-    # The memory limit is required: it sets GOMEMLIMIT.
     requests:
       cpu: 20m
       memory: 64Mi
     limits:
       memory: 256Mi
-  # Log level: debug, info, warn or error.
+  # `debug`, `info`, `warn` or `error`.
   logLevel: info
-  # Additional pod annotations and labels.
+  # As in a pod.
   podAnnotations: {}
+  # As in a pod.
   podLabels: {}
 
+# See docs/guides/flow-cache.md. A change replaces the agents.
 flowCache:
-  # Forward the packets of open flows with eBPF, past IPVS and netfilter. The agents run the cache, so
-  # director nodes need one too. See docs/guides/flow-cache.md.
+  # Forwards open flows with eBPF, past IPVS and netfilter. Director nodes then need an agent too.
   enabled: false
-  # The flows that each node caches. Each takes 232 bytes of the agent's memory limit.
+  # Flows that each node caches. Each takes 232 bytes of the agent's memory limit.
   maxFlows: 65536
 
-# See docs/guides/monitoring.md.
+# See docs/guides/monitoring.md. A change does not affect traffic.
 monitoring:
-  # Limit for the series about VirtualServers and real servers, on each director and agent. A port
-  # needs up to 6, each of its servers 6, and each check of a server 2. 0 disables them.
+  # Limits the traffic series of each director and agent. 0 disables them. A change replaces those pods.
+  #
+  # A port needs up to 6 series, each of its servers 6, and each check of a server 2.
   maxSeries: 20000
-  # Create a PodMonitor and a PrometheusRule. They need the CRDs of the Prometheus Operator.
+  # Creates a PodMonitor for the Prometheus Operator.
   podMonitor: false
+  # Creates a PrometheusRule with the alerts.
   prometheusRule: false
-  # Settings of the PodMonitor's endpoint. Empty durations use the defaults of Prometheus. The
-  # relabelings follow the chart's own, which add the label node and drop the label pod.
+  # As in a PodMonitor.
   interval: ""
+  # As in a PodMonitor.
   scrapeTimeout: ""
+  # These follow the chart's own, which add the label `node` and drop `pod`.
   relabelings: []
+  # As in a PodMonitor.
   metricRelabelings: []
-  # Names of alerts to omit, such as LVSNoStandby on a single node.
+  # Alerts to omit, such as `LVSNoStandby` on a single node.
   disabledAlerts: []
-  # Create a ConfigMap with the label grafana_dashboard, which Grafana's sidecar loads.
+  # Creates a ConfigMap for Grafana's dashboard sidecar.
   grafanaDashboard: false
-  # Additional labels for these three objects, such as {release: kube-prometheus-stack}.
+  # Labels for the PodMonitor, PrometheusRule and ConfigMap, such as `{release: kube-prometheus-stack}`.
   labels: {}
 
-# Add the chart's view and edit ClusterRoles to the built-in roles view, edit and admin. Everyone
-# who may edit a namespace can then create VirtualServers in it.
+# Extends the built-in roles `view`, `edit` and `admin`, so that everyone who may edit a namespace can create
+# VirtualServers in it. A change does not affect traffic.
 aggregateRoles: false
 
-# Address of the API server. By default, components use the kubernetes Service, which requires
-# kube-proxy or a replacement. Set host to a name or an IP address, without brackets, to connect
-# directly.
+# By default, components use the `kubernetes` Service, which requires kube-proxy or a replacement. A change replaces
+# all pods.
 apiServer:
+  # A name or an IP address, without brackets, to connect to directly.
   host: ""
+  # The port on that host.
   port: 6443
 
-# Without crds.enabled, the chart fails if the cluster's CustomResourceDefinitions are outdated. Skip
-# this check if you are not allowed to read them and an administrator has applied them.
+# Skips the check for outdated CRDs, if you may not read them. A change does not affect traffic.
 skipCRDCheck: false
 
-# The chart refuses values that would fail halfway or take VIPs down: see
-# docs/reference/changing-values.md. To override that, set the revision that the refusal names.
+# Skips the chart's checks for the one revision that a refusal names. A change that the chart refused is then applied,
+# and can take VIPs down.
+#
 # The override ends with that revision, so --reuse-values cannot carry it on.
 forceRevision: 0
 
-# Before Helm deletes the release, directors and agents restore their nodes. This takes the drain
-# time plus a minute.
+# Before Helm deletes the release, directors and agents restore their nodes. A change does not affect traffic.
 uninstall:
-  # Set this to false with Argo CD, which runs the hook even if you delete only the Application.
-  # Nothing then restores the nodes automatically. See docs/guides/gitops.md.
+  # Set this to `false` with Argo CD, which runs the hook even if you delete only the Application. Nothing then restores
+  # the nodes. See docs/guides/gitops.md.
   hook: true
-  # Time limit for the cleanup. Helm waits 5 minutes by default; for a longer limit, also pass
-  # --timeout to helm uninstall.
+  # The limit for the cleanup, which takes the drain time plus a minute. Keep it below Helm's `--timeout`.
   timeout: 4m30s
 
-# The DirectorPool that the chart creates if range, controlPlane.address or pool.allow is set.
-# Each field of its spec is a value; see docs/reference/api.md.
+# The DirectorPool that the chart creates if `range`, `controlPlane.address` or `pool.allow` is set. For its fields
+# and their defaults, see docs/reference/api.md. A change applies without a restart.
 pool:
+  # The pool's name. A change is refused while VirtualServers use the pool.
   name: default
-  # spec.nodeSelector of the DirectorPool: its members among the nodes that run a director. Defaults to
-  # the labels of director.nodeSelector. Example: {matchLabels: {example.com/zone: dmz}}.
+  # The pool's members among the directors, by default the labels of `director.nodeSelector`. A change removes members
+  # without waiting for new ones.
+  #
+  # Example: {matchLabels: {example.com/zone: dmz}}
   nodeSelector: {}
-  # Interface on which VIPs are announced, as eth1 or {name: eth1}. If empty, each VIP uses the
-  # interface of its network.
+  # The interface that announces the VIPs, as `eth1` or `{name: eth1}`. By default, each VIP uses that of its network. A
+  # change moves the VIPs.
   interface: ""
-  # spec.gateways of the DirectorPool, for the forwarding method NAT. Example: [{address: 10.0.0.1}].
+  # Gateways for NAT, such as `[{address: 10.0.0.1}]`. Removing one ends its connections.
   gateways: []
-  # spec.egress of the DirectorPool, for entries of allow with egress: Allowed. Example: {podNetworks: [10.244.0.0/16]}.
+  # The pods' networks, such as `{podNetworks: [10.244.0.0/16]}`. Removing one ends its pods' connections from VIPs.
   egress: {}
-  # spec.bgp of the DirectorPool. Example:
+  # BGP peers and policy. A change of a session restarts it, and its routes are missing meanwhile. Turning BGP on or off
+  # can change the scheduler of Services.
   #
   #   bgp:
   #     localASN: 64513
   #     peers: [{name: router, address: 192.168.11.1, asn: 64512}]
   bgp: {}
-  # spec.election of the DirectorPool. Example:
+  # The Lease's timing and the directors' priorities. A change of `groups` is refused.
   #
   #   election:
   #     groups: 1 # immutable
@@ -292,22 +347,28 @@ pool:
   #       priority: 100
   #     preemption: {policy: HigherPriority, delay: 30s}
   election: {}
-  # spec.connectionSync of the DirectorPool. Example: {mode: Disabled}.
+  # Connection sync, such as `{mode: Disabled}`. A failover during a change can end connections.
   connectionSync: {}
-  # spec.notify of the DirectorPool. Example: {url: "http://10.0.0.9:8080/lvs"}.
+  # A webhook, such as `{url: "http://10.0.0.9:8080/lvs"}`.
   notify: {}
-  # spec.gossip of the DirectorPool. Example: {port: 7956, probeInterval: 100ms}. The port must be
-  # open between directors for TCP and UDP. {heartbeatInterval: 10ms} gives the fastest takeover.
+  # The port and timing of gossip between directors. A failover during a change is slower.
+  #
+  # Example: {port: 7956, probeInterval: 100ms}. The port must be open between directors for TCP and UDP.
+  # {heartbeatInterval: 10ms} gives the fastest takeover.
   gossip: {}
-  # spec.announcement of the DirectorPool. Example: {refreshInterval: 10s}.
+  # The timing of ARP and NDP announcements, such as `{refreshInterval: 10s}`.
   announcement: {}
-  # spec.ipvs of the DirectorPool. Example: {tcpTimeout: 3h, tcpFinTimeout: 1m, udpTimeout: 30s}.
-  # {persistenceAtZeroWeight: Keep} keeps persistent clients with a drained server, but also with a quiesced one that has failed.
+  # IPVS settings, such as `{tcpTimeout: 3h}`. A shorter timeout ends idle connections.
+  #
+  # {persistenceAtZeroWeight: Keep} keeps persistent clients with a drained server, but also with a quiesced one that
+  # has failed.
   ipvs: {}
-  # spec.guard and spec.passiveDetection of the DirectorPool: Enabled or Disabled. Empty means Enabled.
+  # `Enabled`, the default, or `Disabled`. A change to `Disabled` stops the features that need the guard.
   guard: ""
+  # `Enabled`, the default, or `Disabled`.
   passiveDetection: ""
-  # spec.allow of the DirectorPool: the addresses and real servers that namespaces may use. Example:
+  # The addresses and real servers that namespaces may use. A change that removes them stops forwarding for their
+  # VirtualServers.
   #
   #   allow:
   #   - addresses: ["192.168.11.200-192.168.11.220"]

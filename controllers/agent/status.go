@@ -24,6 +24,10 @@ import (
 // maxPodAddresses limits the addresses that a RealServerNode lists for one pod.
 const maxPodAddresses = 8
 
+// reasonCRIAvailable means that the container runtime responds again, or no pod needs it.
+//   - Event (RealServerNode)
+const reasonCRIAvailable = "CRIAvailable"
+
 // runtimeUnavailable starts the message of CRIUnavailable with the consequence and the remedy.
 const runtimeUnavailable = "new pods cannot get VIPs for direct routing; the forwarding method Node still works. " +
 	"If the container runtime listens elsewhere, set the chart value realServer.criSocket: "
@@ -85,7 +89,7 @@ func (w statusWriter) emitEvents(node *v1alpha1.RealServerNode, updated []metav1
 		case after.Reason == v1alpha1.ReasonCRIUnavailable, after.Type == v1alpha1.ConditionConnectionsTracked && after.Status == metav1.ConditionFalse:
 			w.events.Eventf(node, nil, corev1.EventTypeWarning, after.Reason, "Prepare", "%s", after.Message)
 		case before.Reason == v1alpha1.ReasonCRIUnavailable:
-			w.events.Eventf(node, nil, corev1.EventTypeNormal, "CRIAvailable", "Prepare",
+			w.events.Eventf(node, nil, corev1.EventTypeNormal, reasonCRIAvailable, "Prepare",
 				"the container runtime is available again, or no pod needs it")
 		case before.Type == v1alpha1.ConditionConnectionsTracked && before.Status == metav1.ConditionFalse:
 			w.events.Eventf(node, nil, corev1.EventTypeNormal, after.Reason, "Prepare", "%s", after.Message)

@@ -26,7 +26,9 @@ const (
 	// is only one, so that RBAC can limit directors to it by name.
 	KeysSecret = "lvs-gossip"
 	// KeysEntry is the Secret's data key. See keylist.Parse for the format.
-	KeysEntry         = "keys"
+	KeysEntry = "keys"
+	// reasonKeysInvalid means that the gossip keys cannot be parsed, so directors keep their current ones.
+	//   - Event (Secret)
 	reasonKeysInvalid = "GossipKeysInvalid"
 )
 

@@ -195,7 +195,7 @@ func (r *Reporter) roleEvents(transitions map[int32]v1alpha1.DirectorTransition)
 		if last.Gap != nil {
 			gap = fmt.Sprintf(", after %s without a holder of the Lease", last.Gap.Duration)
 		}
-		all = append(all, conditions.Event{Type: conditions.Normal, Reason: "RoleChanged", Message: last.Reason + gap})
+		all = append(all, conditions.Event{Type: conditions.Normal, Reason: reasonRoleChanged, Message: last.Reason + gap})
 	}
 	r.transitions = maps.Clone(transitions)
 	return all
@@ -220,6 +220,10 @@ func mergeEvents(all []conditions.Event) []conditions.Event {
 	}
 	return order
 }
+
+// reasonRoleChanged means that the director became active or standby.
+//   - Event (Director)
+const reasonRoleChanged = "RoleChanged"
 
 // maxEventMessage is the API server's limit for an event's message, in bytes.
 const maxEventMessage = 1024

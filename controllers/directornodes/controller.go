@@ -139,6 +139,19 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 	return reconcile.Result{RequeueAfter: retryInterval}, err
 }
 
+// Reasons of events.
+const (
+	// reasonNoDirectorNode means that no node can run a director.
+	//   - Event (DirectorPool)
+	reasonNoDirectorNode = "NoDirectorNode"
+	// reasonDirectorChosen means that the manager has labeled the node as a director.
+	//   - Event (Node)
+	reasonDirectorChosen = "DirectorChosen"
+	// reasonDirectorReleased means that the manager has removed its director label.
+	//   - Event (Node)
+	reasonDirectorReleased = "DirectorReleased"
+)
+
 // warnNoNode reports that no director can run. Nothing else would: directors write all other status.
 func (c *Controller) warnNoNode(ctx context.Context, pools v1alpha1.DirectorPoolList, ch choice) {
 	message := fmt.Sprintf("No node has the labels %s, and the manager can choose none: it needs a Ready, schedulable Linux node "+
@@ -149,7 +162,7 @@ func (c *Controller) warnNoNode(ctx context.Context, pools v1alpha1.DirectorPool
 	}
 	log.FromContext(ctx).Info(message)
 	for i := range pools.Items {
-		c.Events.Eventf(&pools.Items[i], nil, corev1.EventTypeWarning, "NoDirectorNode", "LabelNode", "%s", message)
+		c.Events.Eventf(&pools.Items[i], nil, corev1.EventTypeWarning, reasonNoDirectorNode, "LabelNode", "%s", message)
 	}
 }
 
@@ -187,7 +200,7 @@ func (c *Controller) choice(ctx context.Context, pools v1alpha1.DirectorPoolList
 // it removes them.
 func (c *Controller) write(ctx context.Context, node *corev1.Node, written map[string]string, annotation string) error {
 	changed := node.DeepCopy()
-	message, reason := "Chosen as a director node", "DirectorChosen"
+	message, reason := "Chosen as a director node", reasonDirectorChosen
 	if annotation != "" {
 		maps.Copy(changed.Labels, written)
 		metav1.SetMetaDataAnnotation(&changed.ObjectMeta, v1alpha1.AnnotationChosenDirector, annotation)
@@ -198,7 +211,7 @@ func (c *Controller) write(ctx context.Context, node *corev1.Node, written map[s
 			}
 		}
 		delete(changed.Annotations, v1alpha1.AnnotationChosenDirector)
-		message, reason = "No longer a director node", "DirectorReleased"
+		message, reason = "No longer a director node", reasonDirectorReleased
 	}
 	if err := c.Client.Patch(ctx, changed, client.MergeFromWithOptions(node, client.MergeFromWithOptimisticLock{})); err != nil {
 		return fmt.Errorf("labeling node %s: %w", node.Name, err)

@@ -12,7 +12,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
-// reasonIgnored is the reason of the warning about a part of a request that has no effect.
+// reasonIgnored means that an annotation or another part of the request has no effect.
+//   - Event (Service)
 const reasonIgnored = "RequestIgnored"
 
 // Annotations of other load balancers that are not about the address.

@@ -65,8 +65,8 @@ type Controller struct {
 	declarations *balancing.Tracker
 }
 
-// reasonNameInUse means that a user's VirtualServer has the name that a Service's VirtualServer
-// needs.
+// reasonNameInUse means that another VirtualServer has the name that the Service's own needs.
+//   - Service AddressReady (False)
 const reasonNameInUse = "NameInUse"
 
 const (

@@ -11,7 +11,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
 )
 
-// reasonTooLong means that a Service exceeds one of the limits below.
+// reasonTooLong means that the Service exceeds a size limit. The limits follow below.
+//   - Service AddressReady (False)
 const reasonTooLong = "TooLong"
 
 // The limits of a Service. Those of ports, ranges and the key are also those of the API types.

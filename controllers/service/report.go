@@ -50,7 +50,8 @@ func (c *Controller) warn(view *serviceView, problems []ipam.Problem) {
 	}
 }
 
-// reasonAddressReplaced is the reason of the event about an address that has followed the ranges.
+// reasonAddressReplaced means that `services.followRanges` has replaced an address that left all ranges.
+//   - Event (Service)
 const reasonAddressReplaced = "AddressReplaced"
 
 // reportMoves emits an event for each retired address that a Publish has replaced.

@@ -13,7 +13,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
-// reasonSourceRanges means that loadBalancerSourceRanges is invalid.
+// reasonSourceRanges means that `loadBalancerSourceRanges` is invalid, so all clients are blocked.
+//   - Service AddressReady (False)
 const reasonSourceRanges = "SourceRangesInvalid"
 
 // allowedClients returns the networks from which clients may connect to a Service. An empty result

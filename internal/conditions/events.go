@@ -21,11 +21,21 @@ const (
 
 // Reasons of events that do not correspond to a condition.
 const (
-	EventRealServersDown   = "RealServersDown"
-	EventRealServersUp     = "RealServersUp"
+	// EventRealServersDown means that real servers went down.
+	//   - Event (VirtualServer)
+	EventRealServersDown = "RealServersDown"
+	// EventRealServersUp means that real servers recovered.
+	//   - Event (VirtualServer)
+	EventRealServersUp = "RealServersUp"
+	// EventRealServerEjected means that new connections to a real server failed, and so did a probe.
+	//   - Event (VirtualServer)
 	EventRealServerEjected = "RealServerEjected"
-	EventQuorumRegained    = "QuorumRegained"
-	EventDirectorChanged   = "DirectorChanged"
+	// EventQuorumRegained means that enough servers are healthy again.
+	//   - Event (VirtualServer)
+	EventQuorumRegained = "QuorumRegained"
+	// EventDirectorChanged means that another director announces the VIP.
+	//   - Event (VirtualServer)
+	EventDirectorChanged = "DirectorChanged"
 )
 
 // maxNoteLength is the API server's limit for an event's note.

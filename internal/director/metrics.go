@@ -41,7 +41,7 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 			"1 while this director delays takeovers from a live holder because it lost the group's Lease repeatedly."),
 		transitions: counter("lvs_director_transitions_total", "Changes between active and standby, by reason.", "reason"),
 		gossip: counter("lvs_director_gossip_events_total",
-			"Gossip messages sent, received and rejected, and faults such as packets encrypted with an unknown key.", "event"),
+			"Gossip messages by event: Sent, Received, Refused (not understood), or Fault (wrong pool or key, or an unreachable peer).", "event"),
 		claims:        counter("lvs_director_foreign_claims_total", "ARP and NDP claims of a VIP received from another MAC address.").WithLabelValues(),
 		vips:          gauge("lvs_director_vips", "VIPs in the kernel that may be announced."),
 		kernelAnswers: gauge("lvs_director_kernel_answers", "1 while the kernel answers ARP and NDP for the VIPs because no peer could take over."),

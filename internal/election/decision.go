@@ -84,31 +84,78 @@ type Reason string
 
 // Reasons that follow from the state of the Lease.
 const (
-	Holding            Reason = "Holding"            // this process holds an unexpired Lease
-	HoldingUnconfirmed Reason = "HoldingUnconfirmed" // this node held it last, and the API server is unreachable
-	Reclaiming         Reason = "Reclaiming"         // taking back a Lease that was vacated or deleted
-	HeldByOther        Reason = "HeldByOther"        // another director holds it
-	Expired            Reason = "Expired"            // taking another director's expired Lease
-	HolderDead         Reason = "HolderDead"         // taking the unexpired Lease of a dead node
-	HolderCutOff       Reason = "HolderCutOff"       // taking the unexpired Lease of a director that has lost the routers
-	Vacant             Reason = "Vacant"             // it has no holder
-	Handover           Reason = "Handover"           // the holder released it for this director
-	Absent             Reason = "Absent"             // it does not exist
-	Restarted          Reason = "Restarted"          // taking it from an earlier pod on this node
-	Stalled            Reason = "Stalled"            // it expired while this process was stalled
-	NotRead            Reason = "NotRead"            // it has not been read yet
-	Superseded         Reason = "Superseded"         // another director now announces the group
-	Provisional        Reason = "Provisional"        // the API server is unreachable, and no peer announces
+	// Holding means that this director holds an unexpired Lease.
+	//   - Role change (to active)
+	Holding Reason = "Holding"
+	// HoldingUnconfirmed means that this node held the Lease last, and the API server is unreachable.
+	//   - Role change (to active)
+	HoldingUnconfirmed Reason = "HoldingUnconfirmed"
+	// Reclaiming means that this director takes back a Lease that was vacated or deleted.
+	//   - Role change (to active)
+	Reclaiming Reason = "Reclaiming"
+	// HeldByOther means that another director holds the Lease.
+	//   - Role change (to standby)
+	HeldByOther Reason = "HeldByOther"
+	// Expired means that the previous holder did not renew the Lease in time.
+	//   - Role change (to active)
+	Expired Reason = "Expired"
+	// HolderDead means that the holder's node stopped responding, so its Lease was taken early.
+	//   - Role change (to active)
+	HolderDead Reason = "HolderDead"
+	// HolderCutOff means that the holder lost the routers, so its Lease was taken early.
+	//   - Role change (to active)
+	HolderCutOff Reason = "HolderCutOff"
+	// Vacant means that the Lease has no holder.
+	//   - Role change (to either role)
+	Vacant Reason = "Vacant"
+	// Handover means that the holder released the Lease to this director.
+	//   - Role change (to active)
+	Handover Reason = "Handover"
+	// Absent means that the Lease does not exist.
+	//   - Role change (to either role)
+	Absent Reason = "Absent"
+	// Restarted means that this director takes the Lease from an earlier pod on its node.
+	//   - Role change (to active)
+	Restarted Reason = "Restarted"
+	// Stalled means that the Lease may have expired while the process was paused or lacked CPU time.
+	//   - Role change (to standby)
+	Stalled Reason = "Stalled"
+	// NotRead means that the director has not read the Lease yet.
+	//   - Role change (to standby)
+	NotRead Reason = "NotRead"
+	// Superseded means that another director now announces the VIPs.
+	//   - Role change (to standby)
+	Superseded Reason = "Superseded"
+	// Provisional means that the API server is unreachable, and no other director announces the VIPs.
+	//   - Role change (to active)
+	Provisional Reason = "Provisional"
 )
 
 // Reasons for which a holder hands over.
 const (
-	Leaving   Reason = "Leaving"   // it is terminating
-	Unfit     Reason = "Unfit"     // it cannot forward
-	Isolated  Reason = "Isolated"  // the L2 network has stopped answering it
-	Impaired  Reason = "Impaired"  // it is Candidacy.Impaired, and the successor is not
-	Cordoned  Reason = "Cordoned"  // its node is about to be drained
-	Excluded  Reason = "Excluded"  // its node is excluded from load balancers, and the successor's is not
-	Preempted Reason = "Preempted" // the successor has a higher priority
-	Balanced  Reason = "Balanced"  // the successor has the same rank and fewer groups
+	// Leaving means that the director is terminating.
+	//   - Role change (to standby)
+	Leaving Reason = "Leaving"
+	// Unfit means that the link is down, or the kernel cannot be programmed.
+	//   - Role change (to standby)
+	Unfit Reason = "Unfit"
+	// Isolated means that no host on the L2 network answers anymore.
+	//   - Role change (to standby)
+	Isolated Reason = "Isolated"
+	// Impaired means that the kernel rejects a VIP or a secondary interface has failed, and the successor has no such fault. See
+	// Candidacy.Impaired.
+	//   - Role change (to standby)
+	Impaired Reason = "Impaired"
+	// Cordoned means that the node is cordoned, or `kubectl lvs handover` asked for the move.
+	//   - Role change (to standby)
+	Cordoned Reason = "Cordoned"
+	// Excluded means that the node is excluded from load balancers, and the successor's is not.
+	//   - Role change (to standby)
+	Excluded Reason = "Excluded"
+	// Preempted means that the successor has a higher priority.
+	//   - Role change (to standby)
+	Preempted Reason = "Preempted"
+	// Balanced means that the successor has the same rank and fewer groups.
+	//   - Role change (to standby)
+	Balanced Reason = "Balanced"
 )

@@ -30,19 +30,35 @@ type Problem struct {
 
 // The reasons of problems.
 const (
-	ReasonRangeExhausted    = "RangeExhausted"
-	ReasonRangeUnreachable  = "RangeUnreachable"
-	ReasonNoRange           = "NoRange"
-	ReasonAddressInUse      = "AddressInUse"
+	// ReasonRangeExhausted means that the range has no free address, or other hosts answer for the remaining ones.
+	//   - Service AddressReady (False)
+	ReasonRangeExhausted = "RangeExhausted"
+	// ReasonRangeUnreachable means that no node is on the address's network.
+	//   - Service AddressReady (False)
+	ReasonRangeUnreachable = "RangeUnreachable"
+	// ReasonNoRange means that no range matches the namespace, the requested name or the address family.
+	//   - Service AddressReady (False)
+	ReasonNoRange = "NoRange"
+	// ReasonAddressInUse means that another Service holds the address, or it is reserved for a deleted one.
+	//   - Service AddressReady (False)
+	ReasonAddressInUse = "AddressInUse"
+	// ReasonAddressNotAllowed means that the address is invalid, is in no range for this Service, or belongs to a node, gateway or
+	// VirtualServer.
+	//   - Service AddressReady (False)
 	ReasonAddressNotAllowed = "AddressNotAllowed"
-	ReasonPortInUse         = "PortInUse"
+	// ReasonPortInUse means that another Service has one of the ports on the shared address.
+	//   - Service AddressReady (False)
+	ReasonPortInUse = "PortInUse"
 	// ReasonAnotherLoadBalancer means that another controller assigns, or assigned, addresses to
 	// the Service.
+	//   - Service AddressReady (False)
 	ReasonAnotherLoadBalancer = "AnotherLoadBalancer"
 	// ReasonNotShared means that Services with one sharing key have different addresses.
+	//   - Event (Service)
 	ReasonNotShared = "NotShared"
-	// ReasonTooManyRequests means that a namespace's waiting Services exceed its share of the
-	// allocator's work.
+	// ReasonTooManyRequests means that the namespace has thousands of pending Services. They exceed its share of the allocator's
+	// work.
+	//   - Service AddressReady (False)
 	ReasonTooManyRequests = "TooManyRequests"
 )
 

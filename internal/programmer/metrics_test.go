@@ -14,6 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
+// hack/refdocs reads the declarations without running them, so this test compares its result with a registry.
 func TestEveryMetricIsDocumented(t *testing.T) {
 	text, err := os.ReadFile("../../docs/reference/metrics.md")
 	if err != nil {
@@ -29,8 +30,8 @@ func TestEveryMetricIsDocumented(t *testing.T) {
 		t.Errorf("%d metrics are registered, want 2", len(families))
 	}
 	for _, family := range families {
-		if !strings.Contains(string(text), "`"+family.GetName()+"`") {
-			t.Errorf("docs/reference/metrics.md does not name %s", family.GetName())
+		if entry := "`" + family.GetName() + "`** (" + strings.ToLower(family.GetType().String()); !strings.Contains(string(text), entry) {
+			t.Errorf("docs/reference/metrics.md lacks the %s %s", family.GetType(), family.GetName())
 		}
 	}
 }

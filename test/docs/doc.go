@@ -1,3 +1,3 @@
-// Package docs tests the documentation: its links, its chart values, the completeness of its reference pages and,
+// Package docs tests the documentation: its links, its chart values and,
 // with the build tag envtest, its manifests. markdown_test.go has the shared parser.
 package docs

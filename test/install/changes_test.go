@@ -3,12 +3,9 @@
 package install
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,33 +16,6 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
-
-// valueSchema is a node of values.schema.json.
-type valueSchema struct{ Properties map[string]valueSchema }
-
-func TestEveryValueIsClassified(t *testing.T) {
-	page, pageErr := os.ReadFile(filepath.Join(root, "docs/reference/changing-values.md"))
-	text, schemaErr := os.ReadFile(filepath.Join(root, "charts/lvs-operator/values.schema.json"))
-	var schema valueSchema
-	if err := errors.Join(pageErr, schemaErr, json.Unmarshal(text, &schema)); err != nil {
-		t.Fatal(err)
-	}
-	firstCells := strings.Join(regexp.MustCompile(`(?m)^\|[^|]*`).FindAllString(string(page), -1), "")
-	for name, value := range schema.Properties {
-		paths := []string{name}
-		if len(value.Properties) > 0 {
-			paths = nil
-		}
-		for field := range value.Properties {
-			paths = append(paths, name+"."+field)
-		}
-		for _, path := range paths {
-			if !strings.Contains(firstCells, "`"+path+"`") {
-				t.Errorf("no table in changing-values.md says what a change of %s does", path)
-			}
-		}
-	}
-}
 
 const runningObjects = `
 {apiVersion: v1, kind: Node, spec: {taints: [{key: dedicated, effect: NoSchedule}]}, metadata: {name: first, labels:

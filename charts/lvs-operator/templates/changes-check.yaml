@@ -1,6 +1,6 @@
 {{- /*
 Refuses values that would fail halfway or take VIPs down, before Helm applies anything. helm rollback renders
-nothing, so it is never refused. docs/reference/changing-values.md lists the cases.
+nothing, so it is never refused.
 */ -}}
 {{- $api := "lvs-operator.io/v1alpha1" -}}
 {{- $forced := eq (int .Values.forceRevision) (int .Release.Revision) -}}

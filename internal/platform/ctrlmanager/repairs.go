@@ -17,7 +17,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
-// ReasonRepaired is the reason of the events of Repairs.
+// ReasonRepaired means that another program changed the node's configuration, and the operator restores it.
+//   - Event (Director or RealServerNode)
 const ReasonRepaired = "Repaired"
 
 const (

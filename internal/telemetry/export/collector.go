@@ -29,11 +29,11 @@ func describeServer(name, help string, labels ...string) *prometheus.Desc {
 }
 
 var (
-	portConnections = describe("lvs_virtualserver_connections_total", "Connections that this director scheduled.")
+	portConnections = describe("lvs_virtualserver_connections_total", "Connections or UDP flows that this director scheduled.")
 	portPackets     = describe("lvs_virtualserver_received_packets_total", "Packets from clients that this director forwarded.")
 	portCached      = describe("lvs_virtualserver_cached_packets_total", "The part of the received packets that the flow cache forwarded.")
-	portDropped     = describe("lvs_virtualserver_dropped_connections_total", "Attempts that exceeded the connectionLimit.")
-	portBytes       = describe("lvs_virtualserver_received_bytes_total", "Bytes from clients that this director forwarded.")
+	portDropped     = describe("lvs_virtualserver_dropped_connections_total", "Attempts that exceeded the connectionLimit. The first port's series covers all ports.")
+	portBytes       = describe("lvs_virtualserver_received_bytes_total", "Bytes from clients that this director forwarded, including IP headers.")
 	portActive      = describe("lvs_virtualserver_active_connections", "Established connections. Only the active director reports them.")
 	portServers     = describe("lvs_virtualserver_ready_servers", "Real servers that get new connections. Only the active director reports them.")
 	portQuorum      = describe("lvs_virtualserver_quorum_lost", "1 while the healthy weight is below the quorum. Only the active director reports it.")
@@ -45,7 +45,7 @@ var (
 	serverSentPackets = describeServer("lvs_server_sent_packets_total", "Packets in the server's replies. Absent with DR and TUN.")
 	serverSentBytes   = describeServer("lvs_server_sent_bytes_total", "Bytes in the server's replies. Absent with DR and TUN.")
 	serverActive      = describeServer("lvs_server_active_connections", "Established connections of the real server.")
-	serverState       = describeServer("lvs_server_state", "1 for the real server's current state on the active director.", "state")
+	serverState       = describeServer("lvs_server_state", "1 for the real server's state on the active director: Up, Down, Unknown, Draining or Disabled.", "state")
 	serverWeight      = describeServer("lvs_server_weight", "The real server's weight in the active director's kernel.")
 	checkDuration     = describeServer("lvs_server_check_duration_seconds", "Duration of this director's last attempt of the health check.", "check")
 	checkFailures     = describeServer("lvs_server_check_failures_total", "This director's failed attempts of the health check.", "check")

@@ -17,8 +17,12 @@ import (
 
 // Reasons of the optional messages.
 const (
+	// ReasonActiveServerChanged means that a floating address has moved to another server.
+	//   - Event (webhook only)
 	ReasonActiveServerChanged = "ActiveServerChanged"
-	ReasonCurrentState        = "CurrentState"
+	// ReasonCurrentState means that the director repeats its state, because `notify.stateInterval` has passed.
+	//   - Event (webhook only)
+	ReasonCurrentState = "CurrentState"
 )
 
 // longestTakeover is the guarantees' bound. A move within this time before a takeover may have had no director to report it.
