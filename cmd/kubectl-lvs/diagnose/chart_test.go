@@ -53,7 +53,7 @@ func exhausted(s *site) {
 }
 
 func TestServiceThatWaitsForItsAddress(t *testing.T) {
-	refused := func(existing, message string) []change {
+	addressRefused := func(existing, message string) []change {
 		return []change{pendingService, func(s *site) {
 			s.service.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: existing}}
 			s.service.Status.Conditions = []metav1.Condition{
@@ -63,10 +63,30 @@ func TestServiceThatWaitsForItsAddress(t *testing.T) {
 	}
 	const cause, onNode = "AddressNotAllowed", "192.0.2.12 is an address of node n1"
 	wantResults(t, []siteCase{
-		{"kube-vip has it", refused("192.0.2.12", onNode+"; the Service waits for this address"), cause, "the Service needs no change"},
-		{"another address is requested", refused("192.0.2.1", onNode), cause, "Correct the Service"},
-		{"a new Service requests it", refused("", onNode), cause, "Correct the Service"},
-		{"a VirtualServer has it", refused("192.0.2.12", "192.0.2.12 is used by VirtualServer shop/db"), cause, "Correct the Service"},
+		{
+			name:      "the Service waits for its own address while a node has it",
+			changes:   addressRefused("192.0.2.12", onNode+"; the Service waits for this address"),
+			wantCause: cause,
+			wantText:  "the Service needs no change",
+		},
+		{
+			name:      "the Service requests another address that a node has",
+			changes:   addressRefused("192.0.2.1", onNode),
+			wantCause: cause,
+			wantText:  "Correct the Service",
+		},
+		{
+			name:      "a new Service requests an address that a node has",
+			changes:   addressRefused("", onNode),
+			wantCause: cause,
+			wantText:  "Correct the Service",
+		},
+		{
+			name:      "a VirtualServer has the Service's address",
+			changes:   addressRefused("192.0.2.12", "192.0.2.12 is used by VirtualServer shop/db"),
+			wantCause: cause,
+			wantText:  "Correct the Service",
+		},
 	})
 }
 
@@ -78,78 +98,186 @@ func TestChartsPoolIsChangedThroughValues(t *testing.T) {
 		// value is advised for the chart's pool, and command for another one.
 		value, command string
 	}{
-		{"AddressNotAllowed", []change{rejected("AddressNotAllowed")}, "pool.allow", "patch"},
-		{"RealServerNotAllowed", []change{rejected("RealServerNotAllowed")}, "pool.allow", "edit"},
-		{"RealServerNotAllowed", []change{rejected("RealServerNotAllowed"), selectsNodes}, "pool.allow", "edit"},
-		{"GuardDisabled", []change{rejected("GuardDisabled")}, "pool.guard", "patch"},
-		{"NoGateway", []change{unprogrammed("NoGateway")}, "pool.gateways", "edit"},
-		{"DifferentNetwork", []change{unprogrammed("DifferentNetwork")}, "pool.election.priorities", "edit"},
-		{"RangeExhausted", []change{exhausted}, "range or pool.allow", "edit"},
+		{cause: "AddressNotAllowed", changes: []change{rejected("AddressNotAllowed")}, value: "pool.allow", command: "patch"},
+		{cause: "RealServerNotAllowed", changes: []change{rejected("RealServerNotAllowed")}, value: "pool.allow", command: "edit"},
+		{cause: "RealServerNotAllowed", changes: []change{rejected("RealServerNotAllowed"), selectsNodes}, value: "pool.allow", command: "edit"},
+		{cause: "GuardDisabled", changes: []change{rejected("GuardDisabled")}, value: "pool.guard", command: "patch"},
+		{cause: "NoGateway", changes: []change{unprogrammed("NoGateway")}, value: "pool.gateways", command: "edit"},
+		{cause: "DifferentNetwork", changes: []change{unprogrammed("DifferentNetwork")}, value: "pool.election.priorities", command: "edit"},
+		{cause: "RangeExhausted", changes: []change{exhausted}, value: "range or pool.allow", command: "edit"},
 	} {
 		wantResults(t, []siteCase{
-			{tc.cause + " in the chart's pool", append(tc.changes, inPool(chartLabels)), tc.cause, tc.value + " in your values file, and upgrade " + upgradeEdge},
-			{tc.cause + " in another pool", append(tc.changes, inPool(nil)), tc.cause, "kubectl " + tc.command + " directorpools.lvs-operator.io"},
-			{tc.cause + " in a hidden pool", tc.changes, tc.cause, "the chart value " + tc.value + " instead kubectl get"},
+			{
+				name:      tc.cause + " in the chart's pool",
+				changes:   append(tc.changes, inPool(chartLabels)),
+				wantCause: tc.cause,
+				wantText:  tc.value + " in your values file, and upgrade " + upgradeEdge,
+			},
+			{
+				name:      tc.cause + " in another pool",
+				changes:   append(tc.changes, inPool(nil)),
+				wantCause: tc.cause,
+				wantText:  "kubectl " + tc.command + " directorpools.lvs-operator.io",
+			},
+			{
+				name:      tc.cause + " in a hidden pool",
+				changes:   tc.changes,
+				wantCause: tc.cause,
+				wantText:  "the chart value " + tc.value + " instead kubectl get",
+			},
 		})
 	}
 	wantResults(t, []siteCase{
-		{"a range in either pool", []change{exhausted, inPool(chartLabels), withPool("dmz", nil)}, "RangeExhausted", "instead kubectl get"},
-		{"beside the chart's pool", []change{rejected("GuardDisabled"), inPool(nil), withPool("dmz", chartLabels)}, "GuardDisabled", "kubectl patch"},
+		{
+			name:      "the range can be added to either of two pools",
+			changes:   []change{exhausted, inPool(chartLabels), withPool("dmz", nil)},
+			wantCause: "RangeExhausted",
+			wantText:  "instead kubectl get",
+		},
+		{
+			name:      "another pool is patched although the chart has one",
+			changes:   []change{rejected("GuardDisabled"), inPool(nil), withPool("dmz", chartLabels)},
+			wantCause: "GuardDisabled",
+			wantText:  "kubectl patch",
+		},
 	})
 }
 
 func TestChartsVirtualServerIsNotEdited(t *testing.T) {
-	labeled := func(s *site) { s.vs.Labels = chartLabels }
-	own := func(s *site) { s.vs.Namespace = s.state.Operator }
+	hasChartLabels := func(s *site) { s.vs.Labels = chartLabels }
+	inOperatorNamespace := func(s *site) { s.vs.Namespace = s.state.Operator }
 	wantResults(t, []siteCase{
-		{"a port", []change{labeled, own, toPort(9345)}, "PortNotExposed", "controlPlane.extraPorts"},
-		{"the scheduler", []change{labeled, own, unprogrammed("SchedulerUnavailable")}, "SchedulerUnavailable", "kubectl -n lvs describe"},
-		{"a tenant's copy of the label", []change{labeled, toPort(9345)}, "PortNotExposed", "kubectl -n shop patch"},
+		{
+			name:      "a port is added through the chart's values",
+			changes:   []change{hasChartLabels, inOperatorNamespace, toPort(9345)},
+			wantCause: "PortNotExposed",
+			wantText:  "controlPlane.extraPorts",
+		},
+		{
+			name:      "the scheduler is not patched",
+			changes:   []change{hasChartLabels, inOperatorNamespace, unprogrammed("SchedulerUnavailable")},
+			wantCause: "SchedulerUnavailable",
+			wantText:  "kubectl -n lvs describe",
+		},
+		{
+			name:      "a tenant's VirtualServer with the chart's label is patched",
+			changes:   []change{hasChartLabels, toPort(9345)},
+			wantCause: "PortNotExposed",
+			wantText:  "kubectl -n shop patch",
+		},
 	})
 }
 
 func TestServiceThatNoManagerHandles(t *testing.T) {
 	labels := map[string]string{"app.kubernetes.io/component": "manager"}
-	installed := func(s *site) {
+	managerIsInstalled := func(s *site) {
 		manager := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "lvs", Name: "manager"}}
 		manager.Spec.Template.Labels = labels
 		s.objects = append(s.objects, manager)
 	}
 	hasAddress := func(s *site) { s.service.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.7"}} }
-	hidden := func(s *site) { s.state.SeesPods = false }
-	class := func(s *site) { s.service.Spec.LoadBalancerClass = new("example.com/lb") }
+	podsAreHidden := func(s *site) { s.state.SeesPods = false }
+	hasOtherClass := func(s *site) { s.service.Spec.LoadBalancerClass = new("example.com/lb") }
 	wantResults(t, []siteCase{
-		{"not installed", []change{pendingService}, "NoManager", "--set range="},
-		{"without a pod", []change{pendingService, installed}, "NoManager", "describe replicasets,pods"},
-		{"hidden", []change{pendingService, hidden}, "NotHandled", "Check first that the manager runs"},
-		{"without the setting", []change{pendingService, managerRuns()}, "NotHandled", "--set services.withoutClass=true"},
-		{"of another load balancer", []change{pendingService, hasAddress, managerRuns()}, "NotHandled", "change nothing unless"},
-		{"with the setting", []change{pendingService, managerRuns("--services-without-class")}, "NotHandled", "read its log"},
-		{"without the class", []change{pendingService, class, managerRuns("--extra-classes=a")}, "NotHandled", "extraClasses={example.com/lb,a}"},
-		{"with the class", []change{pendingService, class, managerRuns("--extra-classes=a,example.com/lb")}, "NotHandled", "read its log"},
+		{
+			name:      "the manager is not installed",
+			changes:   []change{pendingService},
+			wantCause: "NoManager",
+			wantText:  "--set range=",
+		},
+		{
+			name:      "the manager is installed but has no pod",
+			changes:   []change{pendingService, managerIsInstalled},
+			wantCause: "NoManager",
+			wantText:  "describe replicasets,pods",
+		},
+		{
+			name:      "the user may not see the manager's pod",
+			changes:   []change{pendingService, podsAreHidden},
+			wantCause: "NotHandled",
+			wantText:  "Check first that the manager runs",
+		},
+		{
+			name:      "the manager ignores Services without a class",
+			changes:   []change{pendingService, managerRuns()},
+			wantCause: "NotHandled",
+			wantText:  "--set services.withoutClass=true",
+		},
+		{
+			name:      "another load balancer has given the Service an address",
+			changes:   []change{pendingService, hasAddress, managerRuns()},
+			wantCause: "NotHandled",
+			wantText:  "change nothing unless",
+		},
+		{
+			name:      "the manager should handle Services without a class",
+			changes:   []change{pendingService, managerRuns("--services-without-class")},
+			wantCause: "NotHandled",
+			wantText:  "read its log",
+		},
+		{
+			name:      "the manager ignores the Service's class",
+			changes:   []change{pendingService, hasOtherClass, managerRuns("--extra-classes=a")},
+			wantCause: "NotHandled",
+			wantText:  "extraClasses={example.com/lb,a}",
+		},
+		{
+			name:      "the manager should handle the Service's class",
+			changes:   []change{pendingService, hasOtherClass, managerRuns("--extra-classes=a,example.com/lb")},
+			wantCause: "NotHandled",
+			wantText:  "read its log",
+		},
 	})
 }
 
 func TestNoHelmCommandWithoutARelease(t *testing.T) {
-	class := func(s *site) { s.service.Spec.LoadBalancerClass = new("example.com/lb") }
+	hasOtherClass := func(s *site) { s.service.Spec.LoadBalancerClass = new("example.com/lb") }
 	noPool := func(s *site) { s.state.SeesPools = true }
 	for name, tc := range map[string]struct {
 		installer cluster.Installer
 		changes   []change
-		mentions  string
+		wantText  string
 	}{
-		"no manager":         {cluster.Manifests, []change{pendingService}, "config/manager"},
-		"no class":           {cluster.Manifests, []change{pendingService, managerRuns()}, "--services-without-class"},
-		"another class":      {cluster.Manifests, []change{pendingService, class, managerRuns("--extra-classes=a")}, "--extra-classes=example.com/lb,a"},
-		"no pool":            {cluster.Manifests, []change{exhausted, noPool}, "Create a DirectorPool"},
-		"a hidden pool":      {cluster.Manifests, []change{exhausted}, "kubectl edit directorpools"},
-		"rendered, no class": {cluster.RenderedChart, []change{pendingService, managerRuns()}, "services.withoutClass=true"},
-		"rendered, its pool": {cluster.RenderedChart, []change{exhausted, inPool(chartLabels)}, "range or pool.allow"},
+		"manifests without the manager": {
+			installer: cluster.Manifests,
+			changes:   []change{pendingService},
+			wantText:  "config/manager",
+		},
+		"manifests whose manager ignores Services without a class": {
+			installer: cluster.Manifests,
+			changes:   []change{pendingService, managerRuns()},
+			wantText:  "--services-without-class",
+		},
+		"manifests whose manager ignores the Service's class": {
+			installer: cluster.Manifests,
+			changes:   []change{pendingService, hasOtherClass, managerRuns("--extra-classes=a")},
+			wantText:  "--extra-classes=example.com/lb,a",
+		},
+		"manifests without a pool": {
+			installer: cluster.Manifests,
+			changes:   []change{exhausted, noPool},
+			wantText:  "Create a DirectorPool",
+		},
+		"manifests with a pool that the user may not read": {
+			installer: cluster.Manifests,
+			changes:   []change{exhausted},
+			wantText:  "kubectl edit directorpools",
+		},
+		"a rendered chart that ignores Services without a class": {
+			installer: cluster.RenderedChart,
+			changes:   []change{pendingService, managerRuns()},
+			wantText:  "services.withoutClass=true",
+		},
+		"a rendered chart with a full range": {
+			installer: cluster.RenderedChart,
+			changes:   []change{exhausted, inPool(chartLabels)},
+			wantText:  "range or pool.allow",
+		},
 	} {
-		_, text := diagnoseSite(t, append(tc.changes, installedBy(tc.installer)))
+		_, text := describe(runSite(t, append(tc.changes, installedBy(tc.installer))))
 		namesChart := tc.installer == cluster.Manifests && strings.Contains(text, "chart")
-		if !strings.Contains(text, tc.mentions) || strings.Contains(text, "helm ") || namesChart {
-			t.Errorf("%s: want %q and no advice for Helm: %s", name, tc.mentions, text)
+		if !strings.Contains(text, tc.wantText) || strings.Contains(text, "helm ") || namesChart {
+			t.Errorf("%s: want %q and no advice for Helm: %s", name, tc.wantText, text)
 		}
 	}
 }

@@ -38,21 +38,21 @@ func TestNetworkFaultsOfferClusterProxy(t *testing.T) {
 		s.podIsIdle = true
 	}
 	for cause, fault := range map[string][]change{
-		CauseDroppedByNetwork: {withPod, silentThrough},
-		CauseTunnelBroken:     {withPod, blockedTunnel, silentThrough},
-		CauseNoReturnRoute:    {withPod, halfOpen(3, 0)},
-		CauseHandshakesStall:  {oneNode, halfOpen(3, 0)},
+		CauseDroppedByNetwork: {withPod, standbyGetsNoReply},
+		CauseTunnelBroken:     {withPod, blockedTunnel, standbyGetsNoReply},
+		CauseNoReturnRoute:    {withPod, halfOpenBehindRouter(3)},
+		CauseHandshakesStall:  {singleNode, halfOpenBehindRouter(3)},
 	} {
 		for name, tc := range map[string]struct {
 			changes []change
 			want    []string
 		}{
 			"a VirtualServer":      {},
-			"a Service":            {[]change{ofService}, []string{annotation, value}},
-			"without the chart":    {[]change{ofService, installedBy(cluster.Manifests)}, []string{annotation, flag}},
-			"the value is present": {[]change{ofService, managerRuns(flag)}, []string{annotation}},
+			"a Service":            {changes: []change{ofService}, want: []string{annotation, value}},
+			"without the chart":    {changes: []change{ofService, installedBy(cluster.Manifests)}, want: []string{annotation, flag}},
+			"the value is present": {changes: []change{ofService, managerRuns(flag)}, want: []string{annotation}},
 		} {
-			got, text := diagnoseSite(t, slices.Concat(fault, tc.changes))
+			got, text := describe(runSite(t, slices.Concat(fault, tc.changes)))
 			offered := slices.DeleteFunc([]string{annotation, value, flag}, func(part string) bool { return !strings.Contains(text, part) })
 			if got != cause || !slices.Equal(offered, tc.want) {
 				t.Errorf("%s: got %s with %q, want %s with %q: %s", name, got, offered, cause, tc.want, text)

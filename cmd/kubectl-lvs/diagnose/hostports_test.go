@@ -24,17 +24,51 @@ func hostPortOn(node string) change {
 }
 
 func TestHostPortWithTheVIPsPort(t *testing.T) {
-	active, standby := hostPortOn("a"), hostPortOn("b")
-	auto := func(s *site) { s.vs.Spec.InternalClients = v1alpha1.InternalClientsClusterProxy }
-	delegated := func(s *site) { s.vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodClusterProxy }
-	unguarded := func(s *site) { s.state.Pools[0].Spec.Guard = v1alpha1.GuardDisabled }
+	hostPortOnActive, hostPortOnStandby := hostPortOn("a"), hostPortOn("b")
+	proxiesInternalClients := func(s *site) { s.vs.Spec.InternalClients = v1alpha1.InternalClientsClusterProxy }
+	proxiesAllClients := func(s *site) { s.vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodClusterProxy }
+	guardIsDisabled := func(s *site) { s.state.Pools[0].Spec.Guard = v1alpha1.GuardDisabled }
 	wantResults(t, []siteCase{
-		{"delegated", []change{active, delegated}, "HostPortConflict", "pod ingress/controller has the host port 80"},
-		{"delegated, on a standby", []change{standby, delegated}, "ok", "all clients that reach b"},
-		{"an external client", []change{active, auto}, "ok", "forwarding-method=Node"},
-		{"a process on that node", []change{standby, auto, fromClient("192.0.2.22")}, "HostPortConflict", "forwarding-method=Node"},
-		{"a pod on that node", []change{standby, auto, fromClient("10.244.1.7")}, "HostPortConflict", ""},
-		{"a process on another node", []change{standby, auto, fromClient("192.0.2.21")}, "ok", "host port untested"},
-		{"without the guard", []change{active, inPool(chartLabels), unguarded}, "HostPortConflict", "pool.guard in your values file"},
+		{
+			name:      "with ClusterProxy the active director's host port takes all clients",
+			changes:   []change{hostPortOnActive, proxiesAllClients},
+			wantCause: "HostPortConflict",
+			wantText:  "pod ingress/controller has the host port 80",
+		},
+		{
+			name:       "with ClusterProxy a standby's host port causes a note",
+			changes:    []change{hostPortOnStandby, proxiesAllClients},
+			wantStatus: OK,
+			wantText:   "all clients that reach b",
+		},
+		{
+			name:       "an external client is not affected if kube-proxy handles only internal ones",
+			changes:    []change{hostPortOnActive, proxiesInternalClients},
+			wantStatus: OK,
+			wantText:   "forwarding-method=Node",
+		},
+		{
+			name:      "a process on the host port's node is affected",
+			changes:   []change{hostPortOnStandby, proxiesInternalClients, fromClient("192.0.2.22")},
+			wantCause: "HostPortConflict",
+			wantText:  "forwarding-method=Node",
+		},
+		{
+			name:      "a pod on the host port's node is affected",
+			changes:   []change{hostPortOnStandby, proxiesInternalClients, fromClient("10.244.1.7")},
+			wantCause: "HostPortConflict",
+		},
+		{
+			name:             "a process on another node is not affected",
+			changes:          []change{hostPortOnStandby, proxiesInternalClients, fromClient("192.0.2.21")},
+			wantStatus:       OK,
+			wantUntestedStep: "host port",
+		},
+		{
+			name:      "without the guard the remedy is to enable it",
+			changes:   []change{hostPortOnActive, inPool(chartLabels), guardIsDisabled},
+			wantCause: "HostPortConflict",
+			wantText:  "pool.guard in your values file",
+		},
 	})
 }

@@ -27,24 +27,24 @@ func TestFilterOfSomeClientsFailsOnlyThose(t *testing.T) {
 	local := telemetry.Filter{Message: "drops; allow", Command: "allow", OnlyLocalClients: true}
 	uncertain := telemetry.Filter{Message: "drops; allow", Command: "allow", Uncertain: true}
 	for name, c := range map[string]struct {
-		filter     telemetry.Filter
-		node, from string
-		want       Status
+		filter           telemetry.Filter
+		filterOn, client string
+		want             Status
 	}{
-		"no client":                 {local, "a", "", OK},
-		"a remote client":           {local, "a", "198.51.100.7", OK},
-		"a filter on the standby":   {local, "b", "198.51.100.7", OK},
-		"the director's node":       {local, "a", "192.0.2.21", Failed},
-		"a pod on that node":        {local, "a", "10.1.0.5", Failed},
-		"a pod on another director": {local, "b", "10.1.0.5", OK},
-		"an uncertain filter":       {uncertain, "a", "198.51.100.7", OK},
+		"no client":                 {filter: local, filterOn: "a", want: OK},
+		"a remote client":           {filter: local, filterOn: "a", client: "198.51.100.7", want: OK},
+		"a filter on the standby":   {filter: local, filterOn: "b", client: "198.51.100.7", want: OK},
+		"the director's node":       {filter: local, filterOn: "a", client: "192.0.2.21", want: Failed},
+		"a pod on that node":        {filter: local, filterOn: "a", client: "10.1.0.5", want: Failed},
+		"a pod on another director": {filter: local, filterOn: "b", client: "10.1.0.5", want: OK},
+		"an uncertain filter":       {filter: uncertain, filterOn: "a", client: "198.51.100.7", want: OK},
 	} {
 		w := newWorld()
 		w.Reader = podReader{}
 		w.state.Directors[0].Status.Addresses = []string{"192.0.2.21/24"}
-		w.probes[c.node].ReversePath = c.filter
+		w.probes[c.filterOn].ReversePath = c.filter
 		query := Query{Target: telemetry.Target{VIP: netip.MustParseAddr("192.0.2.1")}}
-		query.Client, _ = netip.ParseAddr(c.from)
+		query.Client, _ = netip.ParseAddr(c.client)
 		report, err := Run(t.Context(), w, &w.state, query)
 		if err != nil {
 			t.Fatal(err)

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -73,33 +74,94 @@ func tunnelToNode(handshakes telemetry.Handshakes) func(*world) {
 	}
 }
 
+func olderDirectorIgnoresPolicy(w *world) {
+	w.state.Directors[0].Status.Conditions[0].Status = "False"
+	w.state.Directors[0].Status.Conditions[0].Reason = "OlderDirector"
+}
+
 func TestPolicyAndRacks(t *testing.T) {
-	type policy = v1alpha1.BGPRange
-	type changes = []func(*world)
 	onlyB := []string{"leaf-b"}
 	for name, tc := range map[string]struct {
-		policy     policy
-		changes    changes
-		want, text string
+		policy  v1alpha1.BGPRange
+		changes []func(*world)
+		// A case has wantCause if the diagnosis must fail, and wantStatus otherwise.
+		wantCause  string
+		wantStatus Status
+		wantText   string
 	}{
-		"L2 only":               {policy{Announce: "L2"}, nil, "ok", "only by ARP"},
-		"BGP only":              {policy{Announce: "BGP"}, changes{noARP}, "ok", "only by BGP"},
-		"no permitted session":  {policy{Announce: "BGP", Peers: []string{"c"}}, nil, "NoBGPSession", ""},
-		"restricted":            {policy{Peers: onlyB}, nil, "ok", "advertised by b;"},
-		"aggregate":             {policy{Aggregate: &v1alpha1.BGPAggregate{IPv4PrefixLength: 28, Peers: onlyB}}, nil, "ok", "b receives the host route and the aggregate 192.0.2.0/28"},
-		"withdrawn":             {policy{}, changes{serverDown("a", ""), serverDown("b", "")}, "AllRealServersDown", "is withdrawn"},
-		"no endpoint to proxy":  {policy{}, changes{proxyWithoutEndpoints}, "NoReadyEndpoints", "is withdrawn"},
-		"broken tunnel":         {policy{}, changes{tunnelToNode(telemetry.Handshakes{HalfOpen: 3})}, "TunnelBroken", "drain node/10.0.0.7"},
-		"damped":                {policy{}, changes{asTenant, notProgrammed("RouteDamped")}, "RouteDamped", "Wait"},
-		"hidden policy":         {policy{}, changes{hiddenPool, noARP}, "unknown", "may announce"},
-		"no ARP in one rack":    {policy{}, changes{noARP}, "NotResolved", ""},
-		"no ARP across racks":   {policy{}, changes{twoRacks, noARP}, "ok", ""},
-		"VIP in another rack":   {policy{}, changes{noARP, notProgrammed("DifferentNetwork")}, "DifferentNetwork", "priority"},
-		"hosts in another rack": {policy{}, changes{twoRacks, serverDown("a", "NotAdjacent")}, "NotAdjacent", "b in another rack"},
-		"unenforced": {policy{}, changes{func(w *world) {
-			w.state.Directors[0].Status.Conditions[0].Status = "False"
-			w.state.Directors[0].Status.Conditions[0].Reason = "OlderDirector"
-		}}, "ok", "OlderDirector"},
+		"a range for L2 has no route": {
+			policy:     v1alpha1.BGPRange{Announce: "L2"},
+			wantStatus: OK,
+			wantText:   "only by ARP",
+		},
+		"a range for BGP needs no ARP reply": {
+			policy:     v1alpha1.BGPRange{Announce: "BGP"},
+			changes:    []func(*world){noARP},
+			wantStatus: OK,
+			wantText:   "only by BGP",
+		},
+		"no session exists with the permitted peer": {
+			policy:    v1alpha1.BGPRange{Announce: "BGP", Peers: []string{"c"}},
+			wantCause: "NoBGPSession",
+		},
+		"only the director with the permitted peer advertises": {
+			policy:     v1alpha1.BGPRange{Peers: onlyB},
+			wantStatus: OK,
+			wantText:   "advertised by b;",
+		},
+		"a peer receives the aggregate beside the host route": {
+			policy:     v1alpha1.BGPRange{Aggregate: &v1alpha1.BGPAggregate{IPv4PrefixLength: 28, Peers: onlyB}},
+			wantStatus: OK,
+			wantText:   "b receives the host route and the aggregate 192.0.2.0/28",
+		},
+		"the route is withdrawn when all servers are down": {
+			changes:   []func(*world){serverDown("a", ""), serverDown("b", "")},
+			wantCause: "AllRealServersDown",
+			wantText:  "is withdrawn",
+		},
+		"the route is withdrawn when kube-proxy has no endpoint": {
+			changes:   []func(*world){proxyWithoutEndpoints},
+			wantCause: "NoReadyEndpoints",
+			wantText:  "is withdrawn",
+		},
+		"stalled clients reveal a broken tunnel": {
+			changes:   []func(*world){tunnelToNode(telemetry.Handshakes{HalfOpen: 3})},
+			wantCause: "TunnelBroken",
+			wantText:  "drain node/10.0.0.7",
+		},
+		"a tenant learns that the route is suppressed": {
+			changes:   []func(*world){asTenant, notProgrammed("RouteDamped")},
+			wantCause: "RouteDamped",
+			wantText:  "Wait",
+		},
+		"a hidden policy may explain a missing ARP reply": {
+			changes:    []func(*world){hiddenPool, noARP},
+			wantStatus: Unknown,
+			wantText:   "may announce",
+		},
+		"a missing ARP reply is a failure within one rack": {
+			changes:   []func(*world){noARP},
+			wantCause: "NotResolved",
+		},
+		"a missing ARP reply is normal across racks": {
+			changes:    []func(*world){twoRacks, noARP},
+			wantStatus: OK,
+		},
+		"the VIP belongs to another rack": {
+			changes:   []func(*world){noARP, notProgrammed("DifferentNetwork")},
+			wantCause: "DifferentNetwork",
+			wantText:  "priority",
+		},
+		"only a director in another rack reaches the hosts": {
+			changes:   []func(*world){twoRacks, serverDown("a", "NotAdjacent")},
+			wantCause: "NotAdjacent",
+			wantText:  "b in another rack",
+		},
+		"a policy that is not enforced causes a note": {
+			changes:    []func(*world){olderDirectorIgnoresPolicy},
+			wantStatus: OK,
+			wantText:   "OlderDirector",
+		},
 	} {
 		w := newRoutedWorld(tc.policy)
 		for _, change := range tc.changes {
@@ -110,12 +172,13 @@ func TestPolicyAndRacks(t *testing.T) {
 			t.Fatal(err)
 		}
 		path := report.Paths[0]
+		want := cmp.Or(tc.wantCause, string(tc.wantStatus))
 		got := string(path.Status)
 		if path.Problem != nil {
 			got = path.Problem.Cause
 		}
-		if text := fmt.Sprint(path.Steps, path.Problem); got != tc.want || !strings.Contains(text, tc.text) {
-			t.Errorf("%s: got %s, want %s with %q: %s", name, got, tc.want, tc.text, text)
+		if text := fmt.Sprint(path.Steps, path.Problem); got != want || !strings.Contains(text, tc.wantText) {
+			t.Errorf("%s: got %s, want %s with %q: %s", name, got, want, tc.wantText, text)
 		}
 	}
 }

@@ -60,3 +60,26 @@ func TestFloatingAddressNamesItsServerAndSpares(t *testing.T) {
 		t.Errorf("observed (-want +got):\n%s", diff)
 	}
 }
+
+func TestDrainNeedsAnotherServer(t *testing.T) {
+	serverIgnoresARP := func(s *site) {
+		s.probes["a"].Servers[0] = telemetry.ServerProbe{Address: s.ports["a"].Servers[0].Address, Absent: true}
+	}
+	withSecondServer := func(s *site) {
+		s.ports["a"].Servers = append(s.ports["a"].Servers, telemetry.Server{Kind: telemetry.RealServer, Address: podAddress, Weight: 1})
+	}
+	wantResults(t, []siteCase{
+		{
+			name:      "the only server is not drained",
+			changes:   []change{serverIgnoresARP},
+			wantCause: "ServerUnreachable",
+			wantText:  "Then test again",
+		},
+		{
+			name:      "one of two servers is drained",
+			changes:   []change{serverIgnoresARP, withSecondServer},
+			wantCause: "ServerUnreachable",
+			wantText:  "kubectl lvs drain -n shop --virtualserver web 192.0.2.9",
+		},
+	})
+}

@@ -72,8 +72,8 @@ func (s *site) Probe(
 	return s.world.Probe(ctx, state, from, target, senders)
 }
 
-// diagnoseSite returns the cause or else the status, and the text of the path.
-func diagnoseSite(t *testing.T, changes []change) (result, text string) {
+// runSite diagnoses a healthy site after the changes, which it applies in order.
+func runSite(t *testing.T, changes []change) Report {
 	t.Helper()
 	s := &site{world: newWorld(), service: &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"}}}
 	s.query.Target.VIP = s.ports["a"].VIP
@@ -89,13 +89,13 @@ func diagnoseSite(t *testing.T, changes []change) (result, text string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return report
+}
+
+// describe returns the cause or else the status, and the text of the first path.
+func describe(report Report) (result, text string) {
 	path := report.Paths[0]
 	text = fmt.Sprintln(path.Steps, path.Summary, path.Problem)
-	for _, step := range path.Steps {
-		if step.Untested {
-			text += fmt.Sprintln(step.Name, "untested, as", step.Status)
-		}
-	}
 	if path.Problem != nil {
 		return path.Problem.Cause, text
 	}
@@ -138,7 +138,8 @@ func withPod(s *site) {
 	}}
 }
 
-func oneNode(s *site) {
+// singleNode removes the standby, so that only the agent can probe the pod.
+func singleNode(s *site) {
 	withPod(s)
 	s.state.Directors = s.state.Directors[:1]
 	s.probes["a"].Servers[0] = telemetry.ServerProbe{Address: s.ports["a"].Servers[0].Address}
@@ -151,11 +152,12 @@ func withIPBlock(s *site) {
 	s.objects = append(s.objects, policy, &corev1.Pod{ObjectMeta: name})
 }
 
-func silentThrough(s *site) { s.probes["b"].Through = telemetry.Silent }
+// standbyGetsNoReply loses the connection that standby b opens to the VIP, through the active director.
+func standbyGetsNoReply(s *site) { s.probes["b"].Through = telemetry.Silent }
 
 func serverIgnores(nodes ...string) change {
 	return func(s *site) {
-		silentThrough(s)
+		standbyGetsNoReply(s)
 		for _, node := range nodes {
 			s.probes[node].Servers[0].VIP = telemetry.Silent
 		}
@@ -166,7 +168,9 @@ func agentGets(reply telemetry.Reply) change {
 	return func(s *site) { s.agent.Servers[0].Direct = reply }
 }
 
-func chainAdmits(sources ...string) change {
+// firewallAdmits gives the active director a firewall that drops all other sources. Without sources, it stands for
+// an older director, which reports the chain but evaluates no source.
+func firewallAdmits(sources ...string) change {
 	return func(s *site) {
 		s.probes["a"].Firewall = &telemetry.Chain{Name: "chain input", Command: "ufw allow"}
 		s.admitted = sources
@@ -179,9 +183,12 @@ func fromClient(addr string) change {
 
 func toPort(port uint16) change { return func(s *site) { s.query.Target.Port = port } }
 
-func halfOpen(routed, onLink int) change {
-	return func(s *site) {
-		s.probes["a"].Servers[0].Routed.HalfOpen = routed
-		s.probes["a"].Servers[0].OnLink.HalfOpen = onLink
-	}
+// halfOpenBehindRouter adds connections from clients behind a router that have not completed their handshakes.
+func halfOpenBehindRouter(connections int) change {
+	return func(s *site) { s.probes["a"].Servers[0].Routed.HalfOpen = connections }
+}
+
+// halfOpenOnLink does the same for clients on the directors' network.
+func halfOpenOnLink(connections int) change {
+	return func(s *site) { s.probes["a"].Servers[0].OnLink.HalfOpen = connections }
 }

@@ -20,28 +20,73 @@ func runsImage(node, image string) change {
 
 func TestRemediesOnTalos(t *testing.T) {
 	const noIPVS, noScheduler = v1alpha1.ReasonIPVSUnavailable, v1alpha1.ReasonSchedulerUnavailable
-	builtIn, modular := runsImage("a", "Talos (v1.14.2)"), runsImage("b", "Talos (v1.15.0-alpha.0)")
-	lacks := func(scheduler v1alpha1.Scheduler) change {
+	talosWithBuiltInIPVS, talosWithIPVSModules := runsImage("a", "Talos (v1.14.2)"), runsImage("b", "Talos (v1.15.0-alpha.0)")
+	lacksScheduler := func(scheduler v1alpha1.Scheduler) change {
 		return func(s *site) {
 			unprogrammed(noScheduler)(s)
 			s.vs.Spec.Scheduler = scheduler
 		}
 	}
-	blocks := func(command string) change {
+	firewallSuggests := func(command string) change {
 		return func(s *site) {
-			silentThrough(s)
+			standbyGetsNoReply(s)
 			s.probes["a"].Firewall = &telemetry.Chain{Command: command}
 		}
 	}
 	wantResults(t, []siteCase{
-		{"Debian", []change{runsImage("a", "Debian GNU/Linux 13"), unprogrammed(noIPVS)}, noIPVS, "modprobe ip_vs"},
-		{"IPVS", []change{builtIn, modular, unprogrammed(noIPVS)}, noIPVS, `"kind":"KernelModuleConfig","name":"ip_vs_wrr"}'`},
-		{"the default scheduler", []change{modular, lacks("wlc")}, noScheduler, `"ip_vs_wrr"`},
-		{"a shipped scheduler", []change{modular, lacks("sh")}, noScheduler, `"ip_vs_sh"`},
-		{"another scheduler", []change{modular, lacks("sed")}, noScheduler, "Talos lacks this scheduler"},
-		{"a scheduler of an older Talos", []change{builtIn, lacks("mh")}, noScheduler, "Talos lacks this scheduler"},
-		{"another module", []change{modular, unprogrammed(v1alpha1.ReasonModuleMissing)}, "ModuleMissing", "its image lacks"},
-		{"its firewall", []change{builtIn, blocks("talosctl patch")}, "DroppedBeforeIPVS", "node's own addresses talosctl patch"},
-		{"another firewall", []change{builtIn, blocks("nft insert rule")}, "DroppedBeforeIPVS", "debug pod"},
+		{
+			name:      "another distribution loads IPVS with modprobe",
+			changes:   []change{runsImage("a", "Debian GNU/Linux 13"), unprogrammed(noIPVS)},
+			wantCause: noIPVS,
+			wantText:  "modprobe ip_vs",
+		},
+		{
+			name:      "IPVS is added to the machine configuration if one node has it as a module",
+			changes:   []change{talosWithBuiltInIPVS, talosWithIPVSModules, unprogrammed(noIPVS)},
+			wantCause: noIPVS,
+			wantText:  `"kind":"KernelModuleConfig","name":"ip_vs_wrr"}'`,
+		},
+		{
+			name:      "the default scheduler is replaced by wrr",
+			changes:   []change{talosWithIPVSModules, lacksScheduler("wlc")},
+			wantCause: noScheduler,
+			wantText:  `"ip_vs_wrr"`,
+		},
+		{
+			name:      "a scheduler that Talos ships is added to the machine configuration",
+			changes:   []change{talosWithIPVSModules, lacksScheduler("sh")},
+			wantCause: noScheduler,
+			wantText:  `"ip_vs_sh"`,
+		},
+		{
+			name:      "a scheduler that Talos does not ship cannot be loaded",
+			changes:   []change{talosWithIPVSModules, lacksScheduler("sed")},
+			wantCause: noScheduler,
+			wantText:  "Talos lacks this scheduler",
+		},
+		{
+			name:      "an older Talos cannot load any scheduler",
+			changes:   []change{talosWithBuiltInIPVS, lacksScheduler("mh")},
+			wantCause: noScheduler,
+			wantText:  "Talos lacks this scheduler",
+		},
+		{
+			name:      "another missing module cannot be loaded",
+			changes:   []change{talosWithIPVSModules, unprogrammed(v1alpha1.ReasonModuleMissing)},
+			wantCause: "ModuleMissing",
+			wantText:  "its image lacks",
+		},
+		{
+			name:      "the ingress firewall is opened with talosctl",
+			changes:   []change{talosWithBuiltInIPVS, firewallSuggests("talosctl patch")},
+			wantCause: "DroppedBeforeIPVS",
+			wantText:  "node's own addresses talosctl patch",
+		},
+		{
+			name:      "another firewall is changed from a debug pod",
+			changes:   []change{talosWithBuiltInIPVS, firewallSuggests("nft insert rule")},
+			wantCause: "DroppedBeforeIPVS",
+			wantText:  "debug pod",
+		},
 	})
 }
