@@ -98,7 +98,7 @@ func TestIncompleteSourcesAreRefused(t *testing.T) {
 		{"conditions", "took over.", "took over", "Moved needs a comment"},
 		{"conditions", "//   - Event", "//", "Moved needs a comment"},
 		{"conditions", "Deprecated:", "Note:", "ReasonOld needs a comment"},
-		{"conditions", "Service Ready", "Service Raedy", `no section for ["Service Raedy"]`},
+		{"conditions", "Service Ready", "Service Other", `no section for ["Service Other"]`},
 		{"conditions", "const (", "const ConditionNew = \"New\"\nconst (", `no section for ["New"]`},
 		{"conditions", "ConditionReady says", "It says", "the condition Ready needs"},
 		{"values", "  # Its share.\n", "", "agent.resources has no comment"},
