@@ -90,6 +90,8 @@ func (a *Alive) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.R
 	if pool == "" || epoch == 0 {
 		return reconcile.Result{}, nil
 	}
+	// Another director may have written the conditions between two terms, and the cache may not show that yet. Each new
+	// term therefore writes them all, or a director could remain marked as dead by its predecessor.
 	if epoch != a.epoch || a.written == nil {
 		a.written, a.epoch = map[string]metav1.Condition{}, epoch
 	}

@@ -80,6 +80,8 @@ func (m *Membership) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 	}
 	current := m.Member.PoolName()
 	if pool == nil || pool.Name != current {
+		// Nodes may reach the API server only through a VIP of this pool. If its last director left, they would be
+		// locked out of the cluster.
 		stay, err := m.Live.MustStay(ctx, m.Node, current)
 		if err != nil {
 			return reconcile.Result{}, err
@@ -93,7 +95,8 @@ func (m *Membership) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 		return m.leave(ctx, current)
 	}
 	m.missingSince = time.Time{}
-	// After a failed Leave, finish the cleanup before joining another pool.
+	// A failed Leave has left VIPs of the previous pool in the kernel. The director would announce them in the next
+	// pool, so the cleanup must succeed first.
 	unclean := current == "" && m.Member.MembershipKnown() && m.Member.NeedsCleanup()
 	if unclean || current != "" && current != pool.Name {
 		if err := m.Member.Leave(ctx); err != nil {

@@ -141,6 +141,8 @@ func (r *Reporter) report(ctx context.Context, director *v1alpha1.Director) (rec
 	}
 	outcome.Director, outcome.Now = director, r.Now()
 	desired := conditions.Director(outcome)
+	// After an API server outage, the cache can still show the status from before the last write. If the director
+	// returns to that status, the cache would suggest that nothing must be written, so the last write is compared too.
 	changedSinceWrite := r.lastStatus != nil && conditions.DirectorDiffers(&v1alpha1.Director{Status: *r.lastStatus}, desired)
 	if !conditions.DirectorDiffers(director, desired) && !changedSinceWrite {
 		return reconcile.Result{RequeueAfter: resyncInterval}, nil

@@ -82,13 +82,14 @@ func (c choice) nextByCount(nodes []corev1.Node) (label, unlabel *corev1.Node) {
 	if addition == nil && allowsStandby {
 		addition = c.standbyAddition(working, others)
 	}
-	// Additions come before removals, so that a replacement is running before the director that it replaces is stopped.
 	if addition != nil {
 		return addition, nil
 	}
 	if standby := c.surplusStandby(working, allowsStandby); standby != nil || len(regular) < c.count {
 		return nil, standby
 	}
+	// Removing the label stops the director, and its connections end unless another director has them. surplus
+	// therefore waits until a successor is ready, even if there are too many directors meanwhile.
 	chosen = slices.Concat(regular, filter(chosen, c.isLost))
 	c.sortByRackSize(chosen[:len(regular)])
 	return nil, c.surplus(chosen, regular)

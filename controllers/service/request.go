@@ -33,6 +33,8 @@ func (c *Controller) matchesClass(service *corev1.Service) bool {
 	case class == nil:
 		return c.WithoutClass
 	default:
+		// The class of a Service is immutable. Without this, the Services of a replaced load balancer would have to be
+		// recreated.
 		return slices.Contains(c.ExtraClasses, *class)
 	}
 }
@@ -57,6 +59,8 @@ func requestOf(service *corev1.Service, enabled []string) (*ipam.Service, []ipam
 	}
 	var problems []ipam.Problem
 	request.Requested, problems = parseRequested(service, o.addresses, request.Families)
+	// A Service whose requested address cannot be parsed would look like one that requests none. It must not get an
+	// arbitrary address because of a typing error.
 	request.Malformed = slices.ContainsFunc(problems, func(p ipam.Problem) bool { return p.Severity == ipam.Failure })
 	if len(request.Share) > maxShareKey {
 		problems = append(problems, ipam.Problem{Reason: reasonTooLong, Message: fmt.Sprintf("the sharing key is longer than %d characters", maxShareKey)})

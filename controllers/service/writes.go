@@ -45,6 +45,9 @@ func (c *Controller) perform(ctx context.Context, view *serviceView, step decisi
 }
 
 func (c *Controller) writeClaim(ctx context.Context, view *serviceView, step decision) error {
+	// Another manager may have changed the claim since the step was decided. A write from that newer version would
+	// succeed, and could join an address that is taken. The write therefore starts from the version that the decision
+	// saw.
 	before := step.claim
 	if before == nil {
 		if step.Action == ipam.Release {

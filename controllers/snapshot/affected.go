@@ -95,6 +95,7 @@ func (c *Cluster) addForNodeChange(ctx context.Context, keys Keys, node string, 
 		c.Servers.addForRealServers(keys, director.pool, director.addrs)
 	}
 	for _, director := range change.directors {
+		// Source ranges always admit the directors, so these plans contain the directors' addresses.
 		c.Servers.addForSourceRanges(keys, director.pool)
 	}
 	if len(change.directors) > 0 {

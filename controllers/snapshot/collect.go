@@ -31,7 +31,8 @@ func (w *Workloads) addTo(ctx context.Context, s *plan.Snapshot) (missing Kinds,
 	if missing != 0 {
 		return missing, nil
 	}
-	// AddressClaims are watched once any VirtualServer belongs to a Service, and then apply to all.
+	// AddressClaims are watched once any VirtualServer belongs to a Service. They then apply to all VirtualServers,
+	// because a tenant could otherwise take a Service's address by removing the label from its own.
 	if w.missing(AddressClaims) == 0 {
 		s.AddressClaims, err = addressClaims(ctx, w.reader, s.VirtualServers)
 	}

@@ -166,6 +166,8 @@ func (n *NodeStore) update(object client.Object, exists bool) nodeChange {
 		change = n.updateDirector(object, exists)
 	}
 	if len(change.rerouted) > 0 {
+		// Directors cannot tell apart nodes with the same delivery address. A change of this node can start or end such
+		// a collision, so the pods of its old and new rivals are affected too.
 		change.rerouted = sets.List(oldRivals.Union(n.withRivals(object.GetName())))
 	}
 	if !slices.Equal(oldNetworks, n.networksOf(object.GetName())) {
@@ -199,6 +201,8 @@ func (n *NodeStore) updateNode(node *corev1.Node, exists bool) nodeChange {
 	}
 	setOrDelete(n.nodes, node.Name, info, exists)
 	var change nodeChange
+	// A replacement machine can have the address of a Node that nobody has deleted yet. The Node that became Ready last
+	// gets the address, so that time matters, but only while there is a rival.
 	successionChanged := !old.readySince.Equal(info.readySince) && len(n.withRivals(node.Name)) > 1
 	if !slices.Equal(old.internal, info.internal) || successionChanged {
 		change.rerouted = []string{node.Name}
@@ -250,6 +254,8 @@ func (n *NodeStore) updateDirector(director *v1alpha1.Director, exists bool) nod
 	change := nodeChange{directors: []directorInfo{old, info}}
 	after := n.directorsOf(pool)
 	sameNetworks := slices.Equal(before.subnets, after.subnets) && slices.Equal(before.secondary, after.secondary)
+	// Any plan can depend on these values. For example, a floating address that was planned before a director had
+	// reported its network lacks the fast check of its hosts.
 	if before.needsMarks != after.needsMarks || !sameNetworks {
 		change.wholePool = pool
 	}
@@ -324,7 +330,8 @@ func (n *NodeStore) directorsOf(pool string) poolDirectors {
 			continue
 		}
 		for _, addr := range d.addrs {
-			// The Director of a replaced node has its successor's addresses, and is not ready.
+			// The Director of a replaced node can remain, with the same addresses as its successor. It is not ready, so
+			// a ready Director takes precedence.
 			if summary.byAddress[addr] == "" || d.notReady == "" {
 				summary.byAddress[addr] = name
 			}

@@ -28,6 +28,8 @@ func podAnnotations(pod *corev1.Pod) map[string]string {
 	var kept metav1.ObjectMeta
 	for _, name := range []string{v1alpha1.AnnotationWeight, v1alpha1.AnnotationState} {
 		if value, set := pod.Annotations[name]; set {
+			// Tenants control these values, and each director caches the pods of the whole cluster. The value is
+			// therefore cut, and cloned so that it does not keep the whole text in memory.
 			metav1.SetMetaDataAnnotation(&kept, name, strings.Clone(value[:min(len(value), maxAnnotationBytes)]))
 		}
 	}

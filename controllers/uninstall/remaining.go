@@ -69,7 +69,8 @@ func remainingOf(directors []v1alpha1.Director, placements map[string]placement,
 	for _, node := range nodes {
 		prepared := slices.ContainsFunc(node.Status.Pods, func(pod v1alpha1.PreparedPod) bool { return len(pod.Addresses) > 0 })
 		hasVIPs := prepared || len(node.Status.VirtualServers)+len(node.Status.Egress) > 0
-		// An agent stops listing a VIP before it removes it, so that directors stop sending first.
+		// An agent stops listing a VIP before it removes it, so that directors stop sending first. If the
+		// uninstallation ended then, Helm would delete the agent and the VIP would stay, so the count must reach 0 too.
 		counts := node.Status.Counts
 		busy := counts != nil && counts.NetworkNamespaces != nil && *counts.NetworkNamespaces > 0
 		switch name := node.Spec.NodeName; {

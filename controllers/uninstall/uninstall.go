@@ -55,6 +55,8 @@ func Run(ctx context.Context, o Options) error {
 	defer done()
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
+	// No process may be left to delete the Director of a deleted or foreign node. Such objects get only part of the
+	// timeout, so that they cannot make the uninstallation fail.
 	strayDeadline := time.Now().Add(min(strayTimeout, o.Timeout/2))
 	var last string
 	for {
@@ -108,6 +110,8 @@ func (o Options) poll(ctx context.Context) (remaining, error) {
 		left.orphaned = true
 		return left, err
 	}
+	// A Job can survive an interrupted uninstallation, for example while its image is missing. If it starts later, it
+	// must not remove the next installation.
 	if err := o.checkJob(ctx, &set); err != nil {
 		return remaining{}, err
 	}

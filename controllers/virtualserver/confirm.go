@@ -39,6 +39,8 @@ func (p *Planner) Confirm(ctx context.Context) (map[netstate.Key]struct{}, error
 			return nil, fmt.Errorf("DirectorPool %s does not exist", site.Pool)
 		}
 		desired, _ := plan.For(s)
+		// A VirtualServer can exist and still be rejected, so the list alone does not decide. But the plan comes from
+		// the cache, and an empty one justifies a removal only if that cache has synced and has every listed object.
 		if !desired.Empty() || missing != 0 || !containsAll(s.VirtualServers, uids) {
 			keep[key] = struct{}{}
 		}

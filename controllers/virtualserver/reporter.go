@@ -82,8 +82,8 @@ func (r *Reporter) SetupWithManager(mgr manager.Manager) error {
 	if r.Shared == nil {
 		return errors.New("the reporter has no shared state")
 	}
-	// A takeover changes the status of every VirtualServer, and thousands of writes would take minutes under the shared
-	// rate limit. maxConcurrentWrites bounds these requests instead.
+	// A takeover changes the status of every VirtualServer, and thousands of writes would queue behind the shared rate
+	// limit. maxConcurrentWrites bounds these requests instead.
 	unlimited := rest.CopyConfig(mgr.GetConfig())
 	unlimited.QPS, unlimited.RateLimiter = -1, nil
 	var err error

@@ -78,6 +78,8 @@ func (w *Writer) run() {
 // concurrent change causes another write.
 func (w *Writer) save() {
 	c := w.snapshot()
+	// A restarted director has not received all plans yet. If it replaced the file now and then stopped during an API
+	// server outage, the next process would neither check nor repair the missing VIPs.
 	if c.Partial {
 		w.Changed()
 		return

@@ -27,6 +27,8 @@ func (s *conditionSet) handoverReady(in Outcome) metav1.Condition {
 		if failure := in.failure(addr); failure.isSet() && !failure.isOtherOwner() {
 			return s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonDirectorsPending, failure.Message)
 		}
+		// The previous owner's claim is expected here, but it can hide another fault, such as a missing BGP session.
+		// The user must not be told to release a VIP that would then have no route.
 		if unreachable := in.Addresses[addr].Unreachable; unreachable.isSet() {
 			return s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonDirectorsPending, unreachable.Message)
 		}

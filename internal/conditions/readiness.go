@@ -106,6 +106,8 @@ func (t *serviceSummary) readiness(spec *v1alpha1.VirtualServerSpec) readiness {
 	case t.active+t.ready+t.unknown == 0:
 		reason, message := t.outage()
 		return notReady(reason, message+t.sorrySuffix())
+	// A director that has just started has results for only some servers. While the others could still bring the
+	// quorum, reporting its loss would be a false alarm.
 	case t.lost && t.up > 0 && t.undecided():
 		return readiness{metav1.ConditionUnknown, v1alpha1.ReasonPending, t.describeWeights() + "; waiting for the first health checks of other real servers"}
 	case t.lost && !t.undecided():

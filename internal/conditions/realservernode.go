@@ -164,6 +164,7 @@ func (s *conditionSet) flowCache(cache flowcache.Status) {
 func (s *conditionSet) tracked(how Tracking, filters []v1alpha1.ReversePathFilter) {
 	const kind = v1alpha1.ConditionConnectionsTracked
 	switch {
+	// Services learn of lost replies only through the reason AnswersLost, so a nearly full table must not hide it.
 	case how.full() && how.Unanswered > 0:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonAnswersLost,
 			"replies from the node's pods are not reaching clients, and the conntrack table is nearly full; raise net.netfilter.nf_conntrack_max")
@@ -183,6 +184,8 @@ func (s *conditionSet) tracked(how Tracking, filters []v1alpha1.ReversePathFilte
 // prepared sets the Ready condition. reason applies if any pod is lacking a VIP.
 func (s *conditionSet) prepared(in NodeOutcome, reason string, lacking []string, pods int, counts *v1alpha1.RealServerNodeCounts) {
 	const kind = v1alpha1.ConditionReady
+	// Pods that are reached through their node need no container runtime. On distributions whose socket the agent does
+	// not find, such as k0s, a node that has only such pods must still be Ready.
 	needsRuntime := pods > 0 || in.Namespaces > 0
 	switch {
 	case in.CRI != "" && needsRuntime:

@@ -38,7 +38,8 @@ func (r runningLinks) retain(names ...string) {
 func (s *session) runLinks(ctx context.Context) {
 	running := runningLinks{}
 	defer running.retain()
-	// In this order, the relay is not programmed again until the guard is up to date.
+	// The interface may have changed, so both the guard and the relay must be programmed again. The relay waits while
+	// the guard is outdated, so the guard is marked first.
 	uplink.OutdateGuard(s.env)
 	s.relay.Reset()
 	for err := s.place(ctx, running); err != nil; err = s.place(ctx, running) {

@@ -39,7 +39,8 @@ func (c APIContact) failingUntil(leaseDuration time.Duration) time.Time {
 }
 
 func (c *APIContact) recordAnswer(now time.Time, renewInterval time.Duration) {
-	// A shorter outage cannot have cost the holder a renewal, so it is no reason to postpone the Lease's expiry.
+	// An outage that is shorter than the time between two renewals cannot make the Lease overdue. It is therefore no
+	// reason to postpone the expiry.
 	if !c.Answered.IsZero() && !c.Reachable() && now.Sub(c.Answered) >= renewInterval {
 		c.outageSince, c.RecoveredAt = c.Answered, now
 	}

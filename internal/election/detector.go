@@ -133,8 +133,6 @@ func (v *View) probeTarget(d Decision) string {
 	if status := v.PeerReports.find(node).Liveness; status.Cause == liveness.GossipProbes && v.Network.Probe.NodeReplied {
 		since = later(since, status.DiedAt) // Only from then on does a probe question ARP replies.
 	}
-	// An announcement without the Lease lasts only as long as the probes are fresh. If pauses made the last one
-	// slow, the next one needs all of that time.
 	last := v.Network.Probe
 	// A director that announces before it has the Lease stops when its last probe is probeTTL old. It therefore keeps
 	// probing, and without a break if pauses of this process made the last probe slow.

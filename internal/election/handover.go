@@ -84,8 +84,8 @@ func (v *View) decideReleased() Decision {
 // stops when it sees the successor announce, or after HandoverLimit.
 func (v *View) decideTaken() Decision {
 	h := v.Own.Handover
-	// Both directors forward during the overlap, so no packet is lost. But a director whose link is down never sees its
-	// successor announce, so the overlap needs a limit.
+	// The successor has the Lease, but may not announce yet, so this director continues. If its link is down, it never
+	// sees the successor announce, so the overlap needs a limit.
 	deadline := h.TakenAt.Add(HandoverLimit)
 	if v.successorSeenSince(h.StartedAt) || !v.Now.Before(deadline) {
 		return Decision{Reason: h.Reason}

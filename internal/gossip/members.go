@@ -140,6 +140,8 @@ func (r *record) status(now, resumedAt time.Time, minSilence time.Duration) live
 		return liveness.Status{State: liveness.Left}
 	case passed(r.diesAt(resumedAt), now):
 		return status.Died(r.diesAt(resumedAt), liveness.GossipProbes)
+	// After a pause of this process, a message from a dead member may be waiting in the socket. But calling that member
+	// alive would restore its claims, so it is neither until a message arrives or the time has passed.
 	case deadBeforePause, !r.joined && r.lastSeen.IsZero():
 		return liveness.Status{State: liveness.Unknown}
 	default:

@@ -57,6 +57,7 @@ func (a Allocator) whyFixed(s *Service, addr netip.Addr) string {
 		return "the Service's request is invalid"
 	case a.inAnyRange(addr):
 		return "it is in a range for other Services"
+	// The address may be outside all ranges only because of a typing error, and a move cannot be undone.
 	case slices.ContainsFunc(a.Sources, isInvalid):
 		return "a range of DirectorPool " + pool + " ends before it begins"
 	case !s.pinned(FamilyOf(addr)) && !slices.ContainsFunc(a.Sources, replaces):

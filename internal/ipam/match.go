@@ -112,6 +112,8 @@ func (a Allocator) findSupplies(needs []*need, claims map[netip.Addr]Claim) []*s
 
 // match places as many needs as possible.
 func (m *matcher) match() {
+	// Clients may be using an address in a Service's status, so those are placed first and never moved. Other previous
+	// addresses come next, and are given up only if a waiting Service can be placed in no other way.
 	m.eachUnplaced(func(n *need) {
 		n.fixed = m.placeAmong(n, slices.DeleteFunc(slices.Clone(n.previous), func(addr netip.Addr) bool { return !slices.Contains(n.request.Current, addr) }))
 	})

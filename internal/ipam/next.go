@@ -90,6 +90,8 @@ func (a Allocator) Next(s State, plan Plan) (Step, []Problem) {
 		}
 		return s.releaseStep(slices.Concat(held, slices.Collect(maps.Keys(s.Servers)))), nil
 	}
+	// A Service that is deleted and recreated between two reconciles finds the claims of its predecessor. It must not
+	// inherit an address that it could not get as a new Service.
 	if stale := a.staleAddresses(s.Service, held); len(stale) > 0 {
 		return s.releaseStep(stale), nil
 	}
@@ -252,7 +254,8 @@ func (s State) formerServerStep(published []netip.Addr) Step {
 // announces it.
 func (s State) toPublish(desired, held []netip.Addr) []netip.Addr {
 	var published []netip.Addr
-	// An address whose ipMode must change is missing from Published.
+	// The status can have an address with an outdated ipMode, which Published omits. Clients still use that address, so
+	// the annotation serves to find it.
 	announced := slices.DeleteFunc(slices.Clone(s.Recorded), func(addr netip.Addr) bool { return !s.Servers[addr].Announced })
 	for _, addr := range desired {
 		if s.Servers[addr].Announced || slices.Contains(s.Published, addr) {

@@ -220,6 +220,9 @@ func (n *need) slot() slot { return slot{n.request.Service, n.family} }
 func (a Allocator) newNeed(s *Service, family Family, has, reserved []netip.Addr) *need {
 	n := &need{request: s, family: family, has: has, requested: ofFamily(s.Requested, family)}
 	n.established = len(has)+len(ofFamily(s.Previous, family)) > 0
+	// The status has an address from this Service's ranges, usually from another load balancer, and clients may be
+	// using it. That address may be unavailable for a while, as when kube-vip still has it on a node. The Service must
+	// then wait instead of getting another, so the address counts as requested.
 	if existing := a.adoptable(s, family); len(has) == 0 && len(existing) > 0 {
 		n.requested, n.previous, n.adopts = existing, existing, true
 		return n

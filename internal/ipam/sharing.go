@@ -48,10 +48,13 @@ func (c Claim) availablePorts(s *Service, now time.Time) []Port {
 		}
 	}
 	for _, f := range c.HeldFor {
+		// The clients of a deleted Service keep connecting to its ports for a while. Another tenant on the same address
+		// must not receive them, so those ports stay reserved for GracePeriod.
 		if len(c.Holders) > 0 && f.Service.Namespace != s.Service.Namespace && now.Sub(f.Until) < GracePeriod && !c.reservedFor(s.Service, now) {
 			exclude(f.Ports)
 		}
 	}
+	// Exceeding a limit must not take down the ports that already work, so the Service keeps those and gets no others.
 	if s.Frozen || used+len(ports) > maxAddressPorts {
 		return slices.DeleteFunc(ports, func(p Port) bool { return !hasPort(own.Ports, p) })
 	}

@@ -138,6 +138,8 @@ func (d *Declaration) emit(service *corev1.Service, condition metav1.Condition) 
 	now, event := d.tracker.Now(), condition.Reason+condition.Message+d.text
 	kind, due := corev1.EventTypeWarning, event != d.event || now.Sub(d.eventTime) >= recheckInterval
 	if condition.Status == metav1.ConditionTrue {
+		// A new manager remembers no events. If the condition is already True, its predecessor has reported the
+		// success, and each restart would otherwise repeat that for every Service.
 		restarted := d.event == "" && meta.IsStatusConditionTrue(service.Status.Conditions, condition.Type)
 		kind, due = corev1.EventTypeNormal, event != d.event && !restarted
 	}

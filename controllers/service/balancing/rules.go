@@ -81,6 +81,8 @@ func (f *Facts) permitCheck(spec *v1alpha1.VirtualServerSpec, check *v1alpha1.He
 	switch {
 	case !permitted:
 		return fmt.Errorf("a Service cannot declare a check of type %s", check.Type)
+	// Tenants can write any address into an EndpointSlice. A check of such an endpoint would let them send requests
+	// from a director to other hosts.
 	case f.NonPod != "":
 		return fmt.Errorf("%s, but its endpoint %s is not a pod in its namespace", ownPods, f.NonPod)
 	case len(spec.RealServers) > 0 || spec.PodSelector != nil:

@@ -25,6 +25,8 @@ func (d *Declaration) Write(ctx context.Context, vs *v1alpha1.VirtualServer, def
 	if d.text == "" && versionOf(vs).fields == "" {
 		return w.send(ctx, vs, nil)
 	}
+	// The VirtualServer also carries the Service's ports and source ranges, and a mistake in the annotation must not
+	// block their updates. The settings are therefore tried in a dry run, and replaced if they are refused.
 	s, mistake, err := w.choose(ctx, d.text, d.lastGood)
 	if err != nil {
 		return err
@@ -56,7 +58,8 @@ func (w writer) choose(ctx context.Context, text, lastGood string) (s settings, 
 	} else if mistake, err = w.validate(ctx, s); err != nil || mistake == "" {
 		return s, "", err
 	}
-	// Tenants can edit or remove the record, so it is validated like the annotation.
+	// The last good settings are an annotation too, which tenants can edit or remove. They are therefore validated
+	// again on each use. Without them, the VirtualServer's current values take their place.
 	if s, err = parse(lastGood); err != nil || lastGood == "" {
 		if s, err = settingsIn(w.vs); err != nil {
 			return nil, "", err

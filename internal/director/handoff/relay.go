@@ -170,6 +170,7 @@ func (r *Relay) resume(members gossip.View) {
 			continue
 		}
 		delete(r.suspended, node)
+		// The same process is heard again, so the node was only paused, and its kernel still has the connections.
 		if now.Started == before.Started {
 			delete(r.down, node)
 			r.unprobed[node] = true
@@ -209,6 +210,8 @@ func (r *Relay) Sync(ctx context.Context) {
 	}
 	err := r.kernel.SetRelay(ctx, desired)
 	r.mu.Lock()
+	// The guard was recreated during the request, and may lack the relay. Recording a success would keep Sync from
+	// programming it again, and recording a failure would delay that by RetryInterval.
 	if r.generation != generation {
 		r.mu.Unlock()
 		return
@@ -327,6 +330,8 @@ func (r *Relay) probeTargets(ctx context.Context) {
 		switch up, err := r.kernel.Probe(ctx, r.env.View().Primary().Name, addr); {
 		case err != nil:
 			r.env.Log.Warn("Failed to probe the previous director", "node", node, "error", err)
+		// The first result after a role change can be the kernel's memory of an earlier outage, such as an unplugged
+		// cable. Trusting it would give up the connections of a node that is up.
 		case !up && !first:
 			r.env.Log.Info("The previous director's node is down, and its connections are lost", "node", node)
 			r.MarkDown(node)

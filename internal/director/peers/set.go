@@ -135,6 +135,8 @@ func (s Set) MACs() (macs []ethernet.MAC, complete bool) {
 		}
 		return ok
 	}
+	// A new director cannot become active before the guards of its peers know it. A peer without the API server learns
+	// its address only by gossip, and would otherwise hold it up.
 	gossiped := map[string]bool{}
 	for _, m := range s.Gossip.Members {
 		gossiped[m.Node] = add(m.State.MAC)

@@ -106,6 +106,8 @@ func (r *removals) confirm(ctx context.Context, generation int) bool {
 	desired, err := r.listDesired(ctx)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	// The director has left its pool since the list was requested. Accepting the list would let the first removal in
+	// the next pool proceed without a confirmation of its own.
 	if r.generation != generation {
 		return false
 	}

@@ -196,6 +196,7 @@ func (r *probeRun) markDropped() {
 		sent[q.result]++
 	}
 	for _, i := range r.pending {
+		// A SYN that this node failed to send says nothing about the other node's firewall.
 		if sent[i] >= maxAttempts {
 			r.results[i].State = Dropped
 		}

@@ -134,6 +134,8 @@ func (a *Armer) Run(ctx context.Context) error {
 		case <-renew.C:
 			a.outdated.Store(true)
 		case <-a.claimed.Signal:
+			// Another host's announcement has disarmed the VIP in the kernel, although this director is still active.
+			// The rest of that host's burst would disarm it again, so the VIP is armed after a pause.
 			wakeup.Sleep(ctx, claimDelay)
 			a.changed.Add(slices.Collect(maps.Keys(a.claimed.Take()))...)
 		case <-a.changed.Signal:

@@ -292,7 +292,9 @@ func (c *AddressCheck) probe(
 		answers := found.Answers[vip]
 		owner := ethernet.MAC{}
 		failure := err
-		// A lone director releases its Lease when it terminates, but its rules answer until a successor announces.
+		// A lone director releases its Lease when it terminates, but its rules answer until a successor announces. That
+		// successor must not take them for another owner, or it would never announce. Only replies with the probe's
+		// mark count, because another load balancer may run on the same node.
 		byOwnRules := !found.ByRules[vip].IsZero() && c.cfg.NodeOf(found.ByRules[vip]) != ""
 		if holder := c.holderAmong(vip, answers); !holder.IsZero() {
 			owner = holder

@@ -106,6 +106,8 @@ func (h *heldPlan) advance(owner ethernet.MAC, err error, now time.Time) (free b
 		return false
 	case err != nil:
 		h.failingSince = cmp.Or(h.failingSince, now)
+		// Probes that keep failing must not block a new VIP forever, so it is programmed unchecked in the end. That
+		// does not apply once an owner is known, because the VIP would take that host off the network.
 		return h.owner.IsZero() && now.Sub(h.failingSince) >= probeFailureTimeout
 	case !owner.IsZero():
 		h.owner = owner

@@ -77,8 +77,13 @@ func (t *Table) conclude(target health.Target) (record, Evidence) {
 	r, e := t.update(target.Addr, func(r *record, now time.Time) {
 		reach := r.assess(now).Reach
 		if reach.failed() {
+			// After a reboot, a node answers ARP before its agent has restored the rules, and its RealServerNode is
+			// from before the reboot. A node that was unreachable must therefore show its rules again.
 			r.rules.outdate()
 		}
+		// Behind a switch that answers ARP for dead hosts, a new firewall rule looks like a death. If that rule is
+		// rolled out node by node, all traffic would end up on the last one. The peers and the kubelet's Lease are
+		// therefore asked whether the host lives.
 		needsWitness := reach == Silent && !r.link.routed
 		r.witnesses.recordCheck(needsWitness, now)
 		if needsWitness {

@@ -168,6 +168,8 @@ func (m *monitor) round(late bool) (changed []netip.Addr) {
 			r.link.overflows = r.link.overflows.or(overflowed)
 			m.advance(addr, r, now, late)
 			handled++
+			// The replies of a thousand hosts can overflow the socket, and healthy hosts would then look dead. Reading
+			// during the round keeps the queue short.
 			if handled%hostsPerRead == 0 {
 				m.readReplies()
 			}
@@ -258,6 +260,8 @@ func (m *monitor) ping(addr netip.Addr, h *monitored, counts bool) (sent bool) {
 		index = 0
 	}
 	err := m.pinger.Send(addr, index)
+	// A director without a route cannot forward to the host either. That must count as a failure, or the director would
+	// never hand over to a peer that has the route.
 	h.noRoute = h.routed && slices.ContainsFunc(noRouteErrors, func(noRoute error) bool { return errors.Is(err, noRoute) })
 	if counts {
 		h.echo.add(false)

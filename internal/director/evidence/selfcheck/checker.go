@@ -108,6 +108,8 @@ func New(env *state.Env, cfg Config) *Checker {
 func (c *Checker) Run(ctx context.Context, network Network) {
 	var probedAt, countedAt time.Time
 	for wakeup.SleepUntilTick(ctx, retryInterval) {
+		// A peer counts as dropping only after several consistent results. Once a service has failed to answer, the
+		// probes are therefore repeated at each tick.
 		if c.cfg.Publish != nil && (c.anyUnanswered() || time.Since(probedAt).Round(time.Second) >= probeInterval) {
 			probedAt = time.Now()
 			c.probePeers(ctx, network)

@@ -49,11 +49,13 @@ func (c *Checker) probePeers(ctx context.Context, network Network) {
 	if _, ready := Origin(c.env, c.env.View().Placement.Primary); !ready {
 		return
 	}
-	// A service that is withdrawn or has no server will never answer again.
+	// A service that has failed is probed again until it answers. One that was withdrawn or has lost its servers never
+	// will, and would blame the peer's firewall forever.
 	maps.DeleteFunc(c.probes, func(key probeKey, _ probeHistory) bool {
 		_, planned := c.cfg.Store.Plan(netstate.Key{Addr: key.service.Key.Addr})
 		return !planned || !slices.Contains(c.answeringServices(key.service.Key.Addr), key.service)
 	})
+	// A probe is a frame to the peer's MAC address, so it cannot reach another rack.
 	onLink := slices.DeleteFunc(slices.Clone(c.env.Peers().List), func(p peers.Peer) bool { return p.OtherRack })
 	assigned := assignedPeers(c.env.Node, onLink)
 	macs := make([]ethernet.MAC, len(assigned))
@@ -105,6 +107,7 @@ func (c *Checker) connect(
 		if !ready || !ok {
 			continue
 		}
+		// A dead node is as silent as a firewall, but only the firewalled one still answers ARP or NDP.
 		from.Present = func(ctx context.Context, _ vipprobe.Director) bool {
 			found, err := network.Probe(ctx, to.Addresses())
 			return err == nil && len(found.Answers) > 0

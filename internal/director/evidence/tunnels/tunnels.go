@@ -84,12 +84,16 @@ func (c *Checker) Check(ctx context.Context, target health.Target) (health.Feedb
 	if known.probeDue(time.Now()) {
 		known = c.probe(ctx, target.Addr, known.vip)
 	}
+	// While a node reboots, its probes and its clients fail although the tunnel is fine. Counting those clients would
+	// keep the node out of service after it has returned.
 	if c.cfg.NodeFails(target.Addr) {
 		known = c.update(target.Addr, func(t *tunnel, now time.Time) { t.addOutage(now) })
 	}
 	if known.broken() {
 		return health.Feedback{}, errBroken
 	}
+	// During a trial the check passes, although nothing has shown that the tunnel works. OnTrial keeps the fault in the
+	// status, which would otherwise look healthy until the next client fails.
 	return health.Feedback{OnTrial: known.trials > 0}, nil
 }
 
@@ -126,6 +130,7 @@ func (c *Checker) update(node netip.Addr, change func(t *tunnel, now time.Time))
 	defer c.mu.Unlock()
 	t, now := c.tunnels[node], time.Now()
 	expired := func(_ netip.Addr, old *tunnel) bool { return now.Sub(old.checkedAt) > historyTTL }
+	// A new node can get the address of an earlier one, and must not inherit its failures or its proof.
 	if t == nil || expired(node, t) {
 		maps.DeleteFunc(c.tunnels, expired)
 		t = &tunnel{}
@@ -182,6 +187,7 @@ func (c *Checker) read(kernel Kernel, now time.Time) error {
 		}
 	}
 	for path, age := range waiting {
+		// A failure needs two independent signs, so an unanswered probe must not count as a client too.
 		isProbe := path.To.Port() == netstate.DeliveryProbePort
 		if t := c.tunnels[path.Via]; t != nil && age >= maxHandshake && !isProbe {
 			t.addAttempt(now.Add(-age))

@@ -50,6 +50,8 @@ func (i *Inspector) Probe(ctx context.Context, port telemetry.Port, senders tele
 	for n := range servers {
 		wg.Go(func() {
 			result.Servers[n] = p.server(ctx, &servers[n])
+			// A node's firewall may drop only the probes. If clients have shown that its tunnel works, a silent probe
+			// would report a fault that does not exist, so none is sent.
 			if node := servers[n].Address.Addr(); desired.ChecksTunnel(node) && !i.TunnelProven(node) {
 				result.Servers[n].Tunnel = p.tunnel(ctx, node)
 			}

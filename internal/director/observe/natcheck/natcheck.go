@@ -145,6 +145,7 @@ func (c *Checker) explain(ctx context.Context, key netstate.DestinationKey, masq
 	}
 	advice := "check the server and its firewall"
 	for _, desired := range plans {
+		// With masquerading, the server replies to the director's own address, so its gateway cannot be the cause.
 		if !masqueraded && (desired.Gateway.Contains(key.Addr) || desired.Gateway.Contains(reach.Gateway)) {
 			advice = "its gateway to the clients must be " + desired.Gateway.Addr().String()
 		}

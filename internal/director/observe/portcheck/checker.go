@@ -111,6 +111,8 @@ func (c *Checker) Poll(kernel Kernel) bool {
 	for port, reading := range ports {
 		desired, _ := c.cfg.Store.Plan(netstate.Key{Addr: port.Addr()})
 		c.owners.recordTraffic(port, desired, now)
+		// The kernel still remembers the clients of the port's previous owner. The new owner may refuse them by policy,
+		// which must not look like an outage.
 		if c.owners.changedRecently(port, now) {
 			reading.ReturningClient = false
 		}
@@ -168,6 +170,8 @@ func (c *Checker) startProbe(port netip.AddrPort, streakStart time.Time, pods []
 
 func (c *Checker) allReset(pods []netip.AddrPort) bool {
 	for _, pod := range pods {
+		// A NetworkPolicy can drop the director's probe to a healthy pod, so silence proves nothing. Only a reset
+		// suggests that no program listens on the target port.
 		if !errors.Is(c.cfg.Probe(pod), passive.ErrReset) {
 			return false
 		}
@@ -180,6 +184,8 @@ func (c *Checker) collectProbes(now time.Time) {
 		select {
 		case closed := <-p.closed:
 			delete(c.probes, port)
+			// A handshake may have ended the streak while the probe ran. The result then says nothing about a later
+			// streak.
 			if h := c.histories[port]; h.start.Equal(p.streakStart) {
 				c.store(port, h.afterProbe(closed, now), now)
 			}

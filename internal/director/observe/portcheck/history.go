@@ -120,6 +120,8 @@ func (h history) reason() string {
 		return ""
 	case h.closed:
 		return v1alpha1.ReasonTargetPortClosed
+	// A client that could connect before has lost its access. A server that bans clients, as with fail2ban, causes that
+	// again and again, so it is reported at most once per holdDown.
 	case h.returningClient && h.lastAttempt.Sub(h.warnedAt) >= holdDown:
 		return v1alpha1.ReasonHandshakesStopped
 	case h.heldDown:

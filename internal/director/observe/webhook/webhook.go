@@ -126,6 +126,8 @@ func (r *Reporter) follow(vip netip.Addr) {
 	delete(r.moves, vip)
 	for _, current := range r.director.ActiveServers(vip) {
 		last := advance(before, current)
+		// Standbys track the moves too, but only the active director reports them. If it dies just then, its successor
+		// reports the recent ones, so a receiver may get a move twice.
 		if time.Since(last.unsentSince) < longestTakeover && r.director.Leads(vip) {
 			last.unsentSince = time.Time{}
 			r.sender.SendMove(r.moveMessage(last.ActiveServer))
