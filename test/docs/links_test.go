@@ -51,7 +51,8 @@ func TestLinkLabelsAreDefined(t *testing.T) {
 
 func TestIndexListsEveryPage(t *testing.T) {
 	const index = "docs/README.md"
-	listed := []string{index}
+	// changing-values.md only forwards the readers of released charts to another page.
+	listed := []string{index, "docs/reference/changing-values.md"}
 	for _, link := range links(read(t, index)) {
 		listed = append(listed, filepath.Join("docs", link))
 	}

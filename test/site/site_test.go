@@ -126,7 +126,8 @@ func TestLinksAndResourcesResolve(t *testing.T) {
 
 func TestNavigationListsEveryPage(t *testing.T) {
 	all := pages(t)
-	listed := []string{*base} // The site's title links to the home page.
+	// The site's title links to the home page. changing-values.html only forwards the readers of released charts.
+	listed := []string{*base, *base + "reference/changing-values.html"}
 	for node := range byID(all[*base].document, "VPSidebarNav").Descendants() {
 		listed = append(listed, attribute(node, "href"))
 	}
