@@ -127,7 +127,7 @@ func TestSearchFindsTheRightPageFirst(t *testing.T) {
 		"reboot":       "guides/node-maintenance.html",
 		"firewall":     "guides/install.html",
 		"static ip":    "guides/services.html",
-		"pending":      "troubleshooting.html",
+		"pending":      "faq.html",
 		"AddressInUse": "reference/conditions.html",
 		"NotPrepared":  "reference/conditions.html",
 	} {

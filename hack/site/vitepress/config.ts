@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { defineConfig, type DefaultTheme } from 'vitepress'
 import { githubMarkdown } from './markdown'
+import { search } from './search'
 
 const repository = process.env.SOURCE_URL
 
@@ -33,13 +34,6 @@ export default defineConfig({
     nav: [{ text: 'GitHub', link: `${repository}` }],
     editLink: { pattern: `${repository}/edit/main/docs/:path`, text: 'Edit this page on GitHub' },
     outline: [2, 3],
-    search: {
-      provider: 'local',
-      options: {
-        detailedView: true,
-        // Most readers are users, so the developers' pages rank lower.
-        miniSearch: { searchOptions: { boostDocument: (url: string) => (url.includes('/dev/') ? 0.3 : 1) } },
-      },
-    },
+    search: { provider: 'local', options: search },
   },
 })
