@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// The bounds. docs/concepts/guarantees.md promises them to users.
+// The bounds. docs/concepts/guarantees.md promises the main ones to users.
 const (
 	// observableBound is for faults that a node can observe at once.
 	observableBound = time.Second

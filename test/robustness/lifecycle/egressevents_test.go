@@ -20,7 +20,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/robustness/lifecycle"
 )
 
-// egressStatusBound is how long EgressReady may take to follow the return path, by docs/concepts/guarantees.md.
+// egressStatusBound is how long EgressReady may take to follow the return path.
 const egressStatusBound = 25 * time.Second
 
 var egressEvents = map[string]func(*egressSite){
