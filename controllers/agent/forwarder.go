@@ -257,8 +257,8 @@ func (f *Forwarder) prepareRoutes(ctx context.Context, in *inputs, hop *netstate
 	}
 	hop.Tunneled, tunnelErr = f.Tunnels.Prepare(ctx, tunneled, senders)
 	var networks []netip.Prefix
-	// The agent runs on every node. One that has neither services nor egress gets no networks, so that its routes
-	// stay untouched.
+	// The agent also runs on nodes that have neither services nor egress. Such a node gets no networks, so that its
+	// routes stay untouched.
 	if len(hop.Delivered)+len(f.Egress.grants) > 0 {
 		networks = in.directorNetworks()
 		hop.Bridged = in.podAddressesIn(networks)

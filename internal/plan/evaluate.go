@@ -87,8 +87,8 @@ func Evaluate(desired Desired, have netstate.Observation, h Health, memory Memor
 	e.overrule(conditions, h.Status)
 	e.later.QuorumLost = e.quorums(conditions)
 
-	// These three steps only choose among the servers. An ejected or a spare server has passed its checks, and
-	// must not activate the sorry server, so they follow the quorum.
+	// An ejected or a spare server has not failed its checks, and must not activate the sorry server. A suspect has
+	// failed one, and must not make its service look healthy. These three steps therefore follow the quorum.
 	e.keepSuspects(conditions)
 	e.eject(conditions)
 	e.float(conditions)

@@ -266,8 +266,8 @@ func (s *Store) finishJob(j *job, outcome Outcome, reports []gossip.HealthReport
 	// The kernel's state usually equals the plan, and one copy of each map saves memory with thousands of VIPs.
 	outcome.State = outcome.State.ShareMaps(e.desired.State)
 	e.outcome, e.reports = outcome, reports
-	// A failed reconcile leaves the previous state in the kernel, which still forwards. A VIP that has worked
-	// therefore stays announceable, unless it was removed to enforce its source ranges.
+	// A reconcile that fails halfway has removed no destination without its replacement, so the kernel normally still
+	// forwards. A VIP that has worked therefore stays announceable, unless it was removed to enforce its source ranges.
 	e.ready = (e.ready || outcome.forwards) && !j.withheld.withdraws(outcome.State)
 	if e.phase == removed && outcome.Programmed {
 		delete(s.entries, j.key)

@@ -204,8 +204,8 @@ func (r *Reconciler) reconcile(ctx context.Context, desired flowcache.Desired) (
 }
 
 func (r *Reconciler) update(desired flowcache.Desired) (err error) {
-	// A cached flow bypasses the node's rules, and would keep reaching a pod that has left them. Its address may
-	// pass to another pod, so all flows are learned again.
+	// A cached flow bypasses the node's rules, and until it expires it would keep reaching a pod that has left them.
+	// All flows are therefore learned again when the pods change.
 	if !maps.Equal(desired.Pods, r.applied.Pods) {
 		err = r.cache.Invalidate()
 	}

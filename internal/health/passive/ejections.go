@@ -111,8 +111,8 @@ func (d *Detector) recheckAll() {
 		switch server, listed := d.current(e.Server); {
 		case !listed:
 			d.restore(e.Key, "it is down, drained or removed, or its service no longer ejects servers")
-		// A health check needs several failures to mark a server down, and may be counting them now. A server that
-		// accepts a SYN is not proven to work, so it stays out until each check has passed again.
+		// A server that accepts a SYN again may still answer every request with an error. If it has health checks, it
+		// therefore stays out until each of them has passed since the ejection.
 		case !d.checksPassedSince(server, e.Since):
 		case server.Pod && d.probes.trust(server.Path) == unreachable:
 			d.restore(e.Key, "it has completed a handshake although it fails probes")

@@ -50,7 +50,7 @@ func AffectsDelivery(c drift.Change) bool {
 	case drift.Neighbor:
 		return isOwnPodsGateway(addr)
 	case drift.Route:
-		// Each Repair replaces the routes of the whole networks.
+		// The route of a whole network only rejects packets, and Repair adds it again only if it is missing.
 		return netstate.IsDeliveryAddress(addr) && (c.Removed || c.Prefix.IsSingleIP())
 	default:
 		return false

@@ -247,8 +247,9 @@ func (s *Service) finishing() (pods []netstate.Backend) {
 // failed returns the sorted pods whose open connections must be reset.
 func (s *Service) failed(best Rank) []netip.Addr {
 	vs := s.VirtualServer
-	// In these cases, the directors keep a failed server at weight 0, with its open connections. The node must not
-	// reset what they preserve.
+	// With Quiesce, and with Maglev hashing for TCP, the directors keep a failed server at weight 0, with its open
+	// connections. The node must not reset what they preserve. The key of a service with several ports shows only the
+	// protocol of the first, so such a service may have TCP connections too.
 	if vs.Policy.Quiesce || vs.Service.Ordered() && (s.Key.Protocol != netstate.UDP || len(s.Ports) > 0) {
 		return nil
 	}
