@@ -48,6 +48,8 @@ func (c *Client) ApplyAll(ctx context.Context, ops []netstate.Op) []error {
 		}
 		copy(errs[start:], c.applyBatch(ctx, ops[start:end]))
 		for ; start < end; start++ {
+			// The kernel may or may not have applied this operation. The later ones could depend on it, so they are not
+			// sent, and the caller must read the state again.
 			if errors.Is(errs[start], netns.ErrLostReply) {
 				return fill(errs, start, errs[start])
 			}
@@ -84,6 +86,8 @@ func batchKindOf(op netstate.Op) batchKind {
 			return addressBatch
 		}
 	case netstate.ServiceChange, netstate.DestinationChange:
+		// Deletions need a sysctl that ends their connections, and that is enabled only while they run. They therefore
+		// get batches of their own.
 		if ipvs.IsDeletion(op) {
 			return ipvsDeletionBatch
 		}

@@ -36,6 +36,8 @@ func (w *Worker) probeService(ctx context.Context, cursor *serviceCursor) {
 		return
 	}
 	w.mu.Lock()
+	// An idle worker finishes no reconcile, and would look stuck to the liveness probe. This poll therefore counts as a
+	// sign of life too.
 	w.heartbeat = time.Now()
 	w.mu.Unlock()
 }

@@ -55,6 +55,8 @@ func (all resumedDrains) addTo(want netstate.State, memory plan.Memory, desired 
 		_, present := want.Destinations[key]
 		if stays && !present && drain.holds(now) {
 			want.Destinations[key] = netstate.Destination{Method: netstate.TUN}
+			// The memory holds the start of each drain, but only the end of this one is known. The start is therefore
+			// chosen so that the timeout expires then.
 			memory.Draining[key] = drain.end.Add(-desired.Policy(key.Service).DrainTimeout)
 		}
 	}

@@ -38,6 +38,8 @@ func runCommand(ctx context.Context, o options, stderr io.Writer) error {
 			return errors.Join(err, restore(ctx, dir, host))
 		}
 		log.Info("Configured this host as a real server", "vips", o.vips, "version", version.Get())
+		// An application that binds a VIP fails to start unless the address exists. systemd starts the units that
+		// follow this one as soon as it is ready, so that is reported only now.
 		if err := notifyReady(ctx); err != nil {
 			log.Warn("Could not report readiness to systemd", "error", err)
 		}
@@ -46,6 +48,7 @@ func runCommand(ctx context.Context, o options, stderr io.Writer) error {
 		}
 		err := withLocalClients(host, o.forwarded, func(clients *routetable.LocalClients) error {
 			var maintaining sync.WaitGroup
+			// A repair that is still running could bring back what restore removes, so all of them end first.
 			defer maintaining.Wait()
 			if o.tunnel {
 				maintaining.Go(func() { realserver.Maintain(ctx, "tunnel", tunnel, o.interval, log) })
@@ -134,6 +137,8 @@ func restore(ctx context.Context, dir realserver.StateDir, host hostKernel) erro
 	tunnelErr := restoreTunnel(ctx, dir, host.tunnel)
 	err := host.Restore(ctx)
 	if err == nil {
+		// Without their rules, local clients would reach this host's own server for any VIP that is still on lo. The
+		// rules are therefore removed only after all VIPs are gone.
 		err = pruneLocalClients(ctx, host, nil)
 	}
 	if err := errors.Join(tunnelErr, err); err != nil {

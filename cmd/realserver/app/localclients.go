@@ -28,6 +28,8 @@ func forwardLocalClients(ctx context.Context, host hostKernel, vips []netip.Addr
 	if err != nil {
 		return err
 	}
+	// A VIP may be the host's own address by mistake, and a rule for it would send the host's connections to itself
+	// elsewhere. Reconciler.SetUp would notice that too late, so conflicts are checked here as well.
 	if conflicts := realserver.Conflicts(vips, state); len(conflicts) > 0 {
 		return errors.New(strings.Join(conflicts, "; "))
 	}

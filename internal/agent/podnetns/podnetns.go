@@ -93,6 +93,8 @@ func New(opts Options) (*Client, error) {
 		dirs = append(dirs, inRun(filepath.Clean(opts.NetNS)))
 	}
 	opts.Timeout = cmp.Or(opts.Timeout, DefaultTimeout)
+	// By default, gRPC waits up to two minutes between attempts. New pods would get no VIP for that long after the
+	// runtime has returned, so the limit is much lower.
 	retries := backoff.DefaultConfig
 	retries.BaseDelay, retries.MaxDelay = maxConnectBackoff/10, maxConnectBackoff
 	conn, err := grpc.NewClient("passthrough:///localhost",

@@ -181,6 +181,8 @@ func (c *Client) parseStatus(s Sandbox, response *cri.PodSandboxStatusResponse) 
 	if path == "" {
 		return detail{hostNetwork: true, addresses: addresses}, nil
 	}
+	// A successful result is cached for the sandbox's lifetime. One without an address therefore counts as a failure,
+	// so that it is queried again.
 	if len(addresses) == 0 {
 		return detail{}, errors.New("the sandbox has no address yet")
 	}

@@ -80,6 +80,8 @@ func (w *worker) manage(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("reading the network namespace's state: %w", err)
 	}
+	// The previous agent may have left a VIP that is no longer desired, and whose connections are still draining. How
+	// long it had left is unknown, so it lingers again from now.
 	w.adopt(state.Recorded)
 	reconciler := realserver.Reconciler{Host: host, Source: w, Interval: w.interval, Log: w.log}
 	reconciler.Run(ctx)

@@ -66,6 +66,8 @@ func decodeRoute(m mdnetlink.Message) []Change {
 	case unix.RTM_DELRULE:
 		return []Change{{Kind: Rule, Removed: true, RoutingTable: uint32At(attribute(m, unix.SizeofRtMsg, unix.FRA_TABLE), 0)}}
 	case unix.RTM_NEWROUTE, unix.RTM_DELROUTE:
+		// Watchers restore what has been removed. A new route matters to them only if it has replaced another, for
+		// which the kernel reports no deletion.
 		if m.Header.Type == unix.RTM_NEWROUTE && m.Header.Flags&mdnetlink.Replace == 0 {
 			return nil
 		}

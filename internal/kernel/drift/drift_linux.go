@@ -115,6 +115,8 @@ func Watch(ctx context.Context, netNS int, filter func(Change) bool) <-chan []Ch
 			select {
 			case <-ctx.Done():
 			case batches <- slices.SortedFunc(maps.Keys(pending.Take()), func(a, b Change) int { return cmp.Compare(a.Kind, b.Kind) }):
+				// Another program may undo each repair at once, which causes the next batch. Without a pause, the two
+				// would keep each other busy.
 				wakeup.Sleep(ctx, minInterval)
 			}
 		}

@@ -91,6 +91,8 @@ func (r *RealServer) Restore(ctx context.Context) error {
 	}
 	for _, vip := range ours {
 		if err := r.remove(ctx, vip); err != nil {
+			// With its original settings, the host would answer ARP for this VIP, and take clients away from the
+			// director. The settings therefore stay until every VIP is gone.
 			return fmt.Errorf("removing %s from %s: %w", vip, loopback, err)
 		}
 	}

@@ -57,6 +57,7 @@ func (s *openSettings) silent() bool {
 	var ignore, announce [1]byte
 	_, _ = s.ignore.ReadAt(ignore[:], 0)
 	_, _ = s.announce.ReadAt(announce[:], 0)
+	// Each of the values 1, 2 and 8 of arp_ignore has that effect: see arpSilent in package sysctl.
 	return bytes.ContainsAny(ignore[:], "128") && announce[0] == '2'
 }
 
@@ -70,6 +71,8 @@ func (s *openSettings) follow(links <-chan netdev.Link, changes chan netdev.Link
 			}
 			last = link
 		case <-time.After(wakeup.NextTick(drift.PollInterval)):
+			// The kernel sends no notification when these settings change, so they are polled. If they are wrong, the
+			// last state of lo is sent again, which makes the receiver check the host.
 			if s.silent() {
 				continue
 			}

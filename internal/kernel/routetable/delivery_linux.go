@@ -108,6 +108,8 @@ func (d *Delivery) repair(ctx context.Context) error {
 		}
 	}
 	d.refusals.Store(&refusals)
+	// A restarted director reads its plans one by one. Until it has them all, a route that it does not know may be
+	// carrying the traffic of another VIP, so none is deleted.
 	for to, route := range have {
 		if _, stays := d.nodes[to]; stays || !d.complete {
 			continue
@@ -197,6 +199,9 @@ func (d *Delivery) addRoute(to, node netip.Addr, via exits, existing netlink.Rou
 	case err != nil:
 		return err
 	case reach.Local || slices.Contains(via.tentative, node):
+		// The agent's rules choose a pod in prerouting, which a packet has already passed when IPVS gets it. A packet
+		// for this node's own pods therefore leaves through a veth pair, and arrives again like one from another
+		// director.
 		desired.Gw, desired.LinkIndex = ownPodsGateway[node.Is4()].AsSlice(), via.ownPods
 	case !reach.Gateway.IsValid() && slices.Contains(d.secondary, reach.Link):
 		other, err := via.find(reach.Link)

@@ -192,6 +192,8 @@ func (c *LocalClients) routeTo(vip netip.Addr) (*netlink.Route, error) {
 		if slices.Contains(c.vips, nearby) {
 			continue
 		}
+		// A nearby address can have a route of its own, such as a host route through another interface. That says
+		// nothing about the VIP, so the search continues.
 		found, err := c.lookUpShared(nearby, vip)
 		if err != nil {
 			return nil, err
@@ -212,6 +214,8 @@ func (c *LocalClients) routeTo(vip netip.Addr) (*netlink.Route, error) {
 }
 
 func (c *LocalClients) prepareRoutes(vip netip.Addr) error {
+	// The route to a VIP vanishes when its link goes down, and the lookup would then continue to the local addresses.
+	// The clients on a spare database would silently write to that spare, so the table rejects them instead.
 	everywhere := netdev.HostNet(vip)
 	clear(everywhere.IP)
 	clear(everywhere.Mask)

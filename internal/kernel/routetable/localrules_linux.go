@@ -50,6 +50,8 @@ func (c *LocalClients) prepareRule(vip netip.Addr) error {
 	})
 	local := slices.IndexFunc(rules, func(r netlink.Rule) bool { return r.Table == unix.RT_TABLE_LOCAL && r.Priority <= 0 })
 	if local >= 0 && local < own {
+		// A rule can be moved only by deleting it and adding it again, and without this one the host would not
+		// recognize its own addresses. The stand-in covers that gap, even if the process is killed in between.
 		if err := c.addRule(kernelRule(vip, standInPriority, unix.RT_TABLE_LOCAL)); err != nil {
 			return err
 		}

@@ -93,6 +93,9 @@ func (d *Delivery) addAddress(ctx context.Context, end netlink.Link) error {
 func (d *Delivery) applySettings(ctx context.Context, repaired func(string)) error {
 	s := sysctl.Tree{Root: d.ns.Sysctls, OnSet: repaired}
 	return d.ns.Run(ctx, func() error {
+		// A packet on this device still has the client's source address. The route to that address uses another
+		// interface, or it is the node's own. By default, the kernel would drop the packet instead of forwarding it to
+		// a pod.
 		for name, value := range map[string]string{"accept_local": "1", "rp_filter": "2", "forwarding": "1"} {
 			if err := s.Set(sysctl.ConfPath(netstate.OwnPodsEnd, name), value); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err

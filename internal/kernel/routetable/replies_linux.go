@@ -88,6 +88,8 @@ func (r *Replies) Prepare(ctx context.Context, networks []netip.Prefix) ([]strin
 		return nil, err
 	}
 	links := slices.Sorted(maps.Keys(routes))
+	// A reply's mark holds the index of its interface, and has only a few bits for it. The replies of any further
+	// interfaces take the default route.
 	links = links[:min(len(links), netstate.ReplyLinkMask+1)]
 	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
 		var ofFamily []*netlink.Route
@@ -242,6 +244,8 @@ func (r *Replies) setRoutes(family int, routes []*netlink.Route) error {
 		return err
 	}
 	want := replyRules(family, routes)
+	// A later call finds the routes that it must delete only through their rules. If an interruption left a route
+	// without a rule, that route would stay forever.
 	for _, rule := range rulesWithout(want, have) {
 		if err := r.ns.Route.RuleAdd(&rule); err != nil && !netns.IsErrno(err, unix.EEXIST) {
 			return fmt.Errorf("adding a routing rule: %w", err)

@@ -109,7 +109,8 @@ func (e *TunnelEnd) prepare(ctx context.Context, rules lasthop.TunnelRules) (ope
 			failures = errors.Join(failures, fmt.Errorf("preparing for tunnels (%s): %w", kind.kind, err))
 		}
 	}
-	// No device comes up before the filter covers it.
+	// A fallback device decapsulates the packets of any sender. No device therefore comes up before the filter covers
+	// it.
 	if err := e.setFilter(ctx, rules, slices.Concat(devices[:]...)); err != nil {
 		return nil, errors.Join(failures, err)
 	}
@@ -150,6 +151,8 @@ func (e *TunnelEnd) exclusive(devices []netlink.Link) (names []string, err error
 		name := device.Attrs().Name
 		_, recorded := file.Settings[linkPrefix+name]
 		own := slices.ContainsFunc(tunnelKinds[:], func(k tunnelKind) bool { return k.own == name })
+		// A device that this code has not set up may belong to a network plugin, whose other traffic must keep passing.
+		// A fallback device that is down is about to be set up by open, and so counts as ours already.
 		if comesUp := device.Attrs().Flags&unix.IFF_UP == 0 && isFallback(device); !recorded && !own && !comesUp {
 			continue
 		}
@@ -221,6 +224,8 @@ func (e *TunnelEnd) open(ctx context.Context, kind tunnelKind, device netlink.Li
 	if up {
 		return nil
 	}
+	// Without a record, the next call would take a device that is up for another program's, and let it accept any
+	// packet. The device is therefore recorded before it comes up.
 	if name != kind.own {
 		if err := e.sysctls.Record.Add(linkPrefix+name, linkDown, linkUp); err != nil {
 			return err
@@ -346,6 +351,8 @@ func (k tunnelKind) device() netlink.Link {
 
 // beyondRouter returns the VIP, unless this node is a director and has it. It then returns a director in another rack.
 func (e *TunnelEnd) beyondRouter(vip netip.Addr, directors []netip.Addr) netip.Addr {
+	// The MSS must fit the path on which tunneled packets arrive. On a director, the route to a VIP is local, and would
+	// give the MTU of lo instead.
 	if reach, _ := lookUp(e.ns, vip); !reach.Local {
 		return vip
 	}

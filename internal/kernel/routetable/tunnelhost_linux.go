@@ -97,6 +97,8 @@ func (h HostTunnel) deviceProblem(ctx context.Context, kind tunnelKind, devices 
 }
 
 func (h HostTunnel) rules() lasthop.TunnelRules {
+	// A client's largest segments would not fit into the tunnel. The host's replies bypass the directors, so only the
+	// host itself can lower the MSS that clients see.
 	return lasthop.TunnelRules{VIPs: h.VIPs, Networks: h.From, MSS4: h.mss(tunnelKinds[0]), MSS6: h.mss(tunnelKinds[1])}
 }
 

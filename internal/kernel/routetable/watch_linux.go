@@ -30,6 +30,8 @@ func (r *Resolver) WatchRoutes(ctx context.Context) (<-chan struct{}, error) {
 	if err != nil {
 		return nil, fmt.Errorf("watching routes: %w", err)
 	}
+	// After each signal, the director looks up the routes to its real servers again. Adding a thousand VIPs must not
+	// cause that a thousand times, so their events are filtered out.
 	vips := vipFilter{vips: map[netip.Addr]struct{}{}}
 	if link, err := r.links.ByName(netstate.DummyLink); err == nil {
 		vips.index = uint32(link.Attrs().Index)

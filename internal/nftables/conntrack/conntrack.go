@@ -31,6 +31,8 @@ func (t Table) Each(filter Filter, visit func(Flow)) error {
 
 // Delete is like Each, and deletes the flows that match.
 func (t Table) Delete(filter Filter, match func(Flow) bool) error {
+	// The flows are too many to retain, so each is deleted while the dump is still running. The dump occupies its own
+	// socket, and the deletions need a second one.
 	writer, err := nft.Namespace{NetNS: t.NetNS}.Dial()
 	if err != nil {
 		return err
@@ -62,6 +64,8 @@ func dump(ns int, filter Filter, visit func(f Flow, message []byte)) error {
 	request.Sockets = map[int]*nl.SocketHandle{unix.NETLINK_NETFILTER: {Socket: reader}}
 	filter.addTo(request)
 	err = request.ExecuteIter(unix.NETLINK_NETFILTER, 0, func(message []byte) bool {
+		// Older kernels ignore the filter, and no kernel can apply every part of it. Each flow is therefore tested
+		// again here.
 		if f, ok := parseFlow(message); ok && filter.Selects(f) {
 			visit(f, message)
 		}

@@ -205,6 +205,9 @@ func (w walk) droppedBy(ctx context.Context, base *nftables.Chain) (name string,
 	case w.packet.Reply, !w.packet.Source.IsValid():
 		return got.chain, false, nil
 	}
+	// The walk above has skipped the rules that it cannot evaluate, and one of them may accept the packet. A VIP that
+	// works must not be reported as failed, so another walk assumes that they match. If the packet then passes, the
+	// drop is uncertain.
 	w.optimistic = true
 	best, err := w.base(ctx, base)
 	return got.chain, best.outcome != dropped, err

@@ -162,6 +162,8 @@ func (a *Admitter) checkAddresses(vs *parsed.VirtualServer) *Denial {
 	allowed := a.allowance(vs.Name.Namespace)
 	for _, addr := range vs.Addresses {
 		var denial *Denial
+		// If an edit of the pool could take the API server's VIP away, it would lock the workers out of the cluster.
+		// That VirtualServer therefore needs no entry in the allow list.
 		if vs.Holder.Name != "" {
 			denial = a.checkHolder(addr, vs, allowed)
 		} else if !allowed.addresses.Contains(addr) && !a.isControlPlane(vs) {
@@ -169,6 +171,9 @@ func (a *Admitter) checkAddresses(vs *parsed.VirtualServer) *Denial {
 				"DirectorPool %q does not allow %s in namespace %s; use an allowed address, or add this one to the pool's spec.allow",
 				a.in.Pool.Name, addr, vs.Name.Namespace)
 		}
+		// The API server's VIP may still be on a node, where the previous load balancer has put it, and a dead node's
+		// report lists it forever. That must not block the VIP, so it is accepted, and probes decide whether a node
+		// still has it.
 		if _, transferable := a.in.Transferable[addr]; !transferable {
 			denial = cmp.Or(denial, a.checkReserved(addr))
 		}
@@ -295,6 +300,8 @@ func IsUnicast(addr netip.Addr) bool {
 // checkConflicts rejects an address or port that a Service or another VirtualServer already uses.
 func (a *Admitter) checkConflicts(vs *parsed.VirtualServer, obj *v1alpha1.VirtualServer) *Denial {
 	for _, addr := range vs.Addresses {
+		// A Service or a tenant may have taken the API server's address before its VirtualServer was accepted. They are
+		// rejected by now, so neither their AddressClaim nor their status may keep that address from its owner.
 		reserved := a.isControlPlaneAddress(addr)
 		if len(a.holders(addr)) > 0 && !reserved {
 			if denial := cmp.Or(a.checkHeld(addr, vs), a.checkJoinsEgress(addr, vs)); denial != nil {

@@ -22,6 +22,8 @@ func (a *Admitter) CheckEgress(addr netip.Addr, vs *v1alpha1.VirtualServer) *Den
 			a.in.Pool.Name, addr, vs.Namespace)
 	}
 	shared := slices.ContainsFunc(a.holders(addr), func(h v1alpha1.AddressHolder) bool { return h.Namespace != vs.Namespace })
+	// A Service of another namespace can join the address after egress has begun. That must not change the source
+	// address of working pods, so checkJoinsEgress rejects the newcomer instead.
 	if shared && !usesEgress(vs) {
 		return Deny(v1alpha1.ReasonEgressNotAllowed, "%s is shared with another namespace; egress needs an address of its own", addr)
 	}

@@ -91,6 +91,8 @@ type RealServer struct {
 // specs, but not those stored before a validation rule existed.
 func Parse(obj *v1alpha1.VirtualServer) (VirtualServer, error) {
 	vs := VirtualServer{Name: types.NamespacedName{Namespace: obj.Namespace, Name: obj.Name}}
+	// A step can use the results of the earlier ones. For example, the forwarding method is checked against the ports
+	// and the scheduler, and the real servers against that method.
 	for _, step := range []func(*VirtualServer, *v1alpha1.VirtualServerSpec) error{
 		readAddresses, readClients, readPorts, readScheduling, readForwarding, readPersistence, readRealServers, readSelection, readChecks, readPolicy,
 	} {

@@ -63,7 +63,8 @@ func readPolicy(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 	case v1alpha1.WhenAllFailOverrule:
 		p.Overrule = true
 	case "":
-		// Pods also have readiness probes, and a sorry server exists for exactly this case.
+		// Pods also have readiness probes, so a check that all ready pods fail is probably wrong itself, and is
+		// overruled. Listed hosts have no such second source, and a sorry server exists for exactly this case.
 		p.Overrule = len(spec.RealServers) == 0 && spec.SorryServer == nil
 	default:
 		return fmt.Errorf("unknown whenAllFail %q", spec.WhenAllFail)

@@ -60,6 +60,8 @@ func readPorts(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 	if len(spec.Ports) == 0 {
 		return errors.New("spec.ports is empty")
 	}
+	// IPVS chooses a server, and remembers a client, separately for each service. Ports on which a client must reach
+	// the same server therefore form a single service.
 	sharesPersistence := spec.Persistence != nil && spec.Persistence.Scope == v1alpha1.PersistenceScopeVirtualServer
 	vs.oneService = len(spec.Ports) > 1 && (sharesPersistence || spec.Floating != nil)
 	for _, p := range spec.Ports {
