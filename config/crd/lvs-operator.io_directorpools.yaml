@@ -356,7 +356,8 @@ spec:
                         services determines which Services of type LoadBalancer get addresses from this entry.
                         Automatic: any Service; the first matching entry with a free address is used. OnRequest: only
                         Services that request the entry or one of its addresses. Never, the default: none. Addresses
-                        that end in 0 or 255 are assigned only on request.
+                        that end in 0 or 255 are assigned only on request. An address that is also in an Automatic
+                        entry is assigned automatically.
                       enum:
                       - Automatic
                       - OnRequest
@@ -495,7 +496,7 @@ spec:
                           description: |-
                             families are the families of the VIPs that the peer receives. Defaults to the family of its
                             address. The next hop is the director's address of that family on its primary interface, or on
-                            the network that it shares with a router in another AS.
+                            the network that it shares with a router in another AS. The router needs a route to it.
                           items:
                             description: BGPFamily is an address family.
                             enum:
@@ -882,8 +883,8 @@ spec:
                     default: Enabled
                     description: |-
                       mode is Enabled, the default, or Disabled. With Disabled, a connection survives a takeover
-                      only while the previous director's node is up. Enabled costs 36 bytes per update (72 for
-                      IPv6), and memory on each director for all connections in the pool.
+                      only while the previous director's node is up. Enabled costs memory on each director for all
+                      connections in the pool.
 
                       Sync messages are neither encrypted nor authenticated. A host that spoofs a director's
                       address can redirect a connection to any real server of the VIP. The guard drops messages
@@ -906,8 +907,7 @@ spec:
                     description: |-
                       syncID distinguishes pools that use the same multicast group and port. With 0, directors
                       accept connections from any pool. Defaults to a nonzero value derived from the pool's UID.
-                      Two pools then collide with a probability of 1 in 255. If their guard is disabled, they store
-                      each other's connections needlessly. The valid range is 0 to 255.
+                      Set it only if several pools have their guard disabled. The valid range is 0 to 255.
                     format: int32
                     maximum: 255
                     minimum: 0
@@ -998,7 +998,7 @@ spec:
                           preempt_delay). It keeps an unstable node from repeatedly taking the VIPs. Defaults to 30s
                           with connection sync and 5s without. With connection sync, a newly started node also ranks
                           last until it has received the open connections, or for this long if the active director cannot
-                          transfer them. It then learns only those that carry traffic, which takes up to 15s. The valid range is 0s to 1h.
+                          transfer them. The valid range is 0s to 1h.
                         maxLength: 32
                         pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                         type: string
@@ -1177,7 +1177,7 @@ spec:
                   bypass the NAT rules and connection tracking of kube-proxy and the network plugin, and
                   packets for unconfigured ports are dropped. Use Disabled only on nodes without such rules. It
                   rules out sourceRanges, the forwarding methods Node and NAT, port ranges, passive detection,
-                  and directors as real servers.
+                  egress, and directors as real servers.
                 enum:
                 - Enabled
                 - Disabled

@@ -300,8 +300,8 @@ spec:
               floating:
                 description: |-
                   floating sends the new connections of all ports to the one healthy real server with the highest weight,
-                  and among equals to the lowest address. Several ports cannot have a targetPort. If omitted, connections
-                  are balanced.
+                  and among equals to the lowest address. Each VIP selects its server separately. Several ports cannot have
+                  a targetPort. If omitted, connections are balanced.
                 properties:
                   failback:
                     description: |-
@@ -315,8 +315,7 @@ spec:
               flowCache:
                 description: |-
                   flowCache has an effect only if the chart value flowCache.enabled is set. With Enabled, the default,
-                  most packets of open flows bypass IPVS and netfilter. Set Disabled if flows have only a few packets,
-                  as with DNS, or if firewall rules must see every packet.
+                  most packets of open flows bypass IPVS and netfilter. With Disabled, firewall rules see every packet.
                 enum:
                 - Enabled
                 - Disabled
@@ -330,8 +329,7 @@ spec:
                   DR (direct routing) sends packets unchanged to the real server's MAC address. The server must
                   be on the directors' L2 network, and must have the VIP without answering ARP for it.
 
-                  Node sends packets to a pod's node, which forwards them to the pod by DNAT. Hosts in
-                  realServers still use DR.
+                  Node reaches a pod through its node. Hosts in realServers still use DR.
 
                   NAT translates the destination to a host's address and port. The host needs no VIP, and its
                   replies pass through the director: see nat. It requires the DirectorPool's guard.
@@ -416,11 +414,12 @@ spec:
                     http:
                       description: |-
                         http configures a check of type HTTP. By default, the check requests / and expects a status
-                        from 200 to 299.
+                        from 200 to 299. It follows no redirects.
                       properties:
                         body:
-                          description: body defines conditions on the response body.
-                            If omitted, the body is not read.
+                          description: |-
+                            body defines conditions on the response body. If omitted, the body is not read, so a page that hangs
+                            after its headers passes. To require the body with any content, set matches to "^".
                           minProperties: 1
                           properties:
                             contains:
@@ -566,8 +565,8 @@ spec:
                         weight:
                           description: |-
                             weight lets the real server set its weight in the response header
-                            X-Load-Balancing-Endpoint-Weight, as kube-proxy's health port does (keepalived:
-                            misc_dynamic). An empty object enables it. The configured weight applies if the header is
+                            X-Load-Balancing-Endpoint-Weight (keepalived: misc_dynamic).
+                            An empty object enables it. The configured weight applies if the header is
                             absent, the configured weight is 0, or the scheduler is mh.
                           properties:
                             maximum:
@@ -690,8 +689,9 @@ spec:
                         rule: duration(self) >= duration('10ms') && duration(self)
                           <= duration('5m')
                     tls:
-                      description: tls makes the check use implicit TLS, such as HTTPS
-                        or SMTPS. An empty object enables it.
+                      description: |-
+                        tls makes the check use implicit TLS, such as HTTPS or SMTPS. An empty object enables it.
+                        The check fails if the server offers only DHE key exchange.
                       properties:
                         caBundle:
                           description: |-
@@ -741,8 +741,8 @@ spec:
                           description: |-
                             onUnreachable determines the result of a probe with an optional reply if the host does not answer ARP or
                             NDP, or a router reports it as unreachable. With Ignore, the default, that counts as silence. With Fail,
-                            the probe fails (keepalived: UDP_CHECK without require_reply). Linux gives up on a host after about 3s,
-                            so Fail needs a timeout of at least 4s. With a shorter one, a dead host can pass.
+                            the probe fails (keepalived: UDP_CHECK without require_reply). Fail needs a timeout of at least 4s, or
+                            a dead host can pass.
                           enum:
                           - Ignore
                           - Fail
@@ -827,10 +827,10 @@ spec:
 
                       With Preserved, the default, they see the client's address, and must route their replies
                       through one of the DirectorPool's gateways. Open connections survive a takeover. Clients on
-                      the gateway's network or on a director are masqueraded, because replies would bypass IPVS.
+                      the gateway's network or on a director are masqueraded.
 
                       With Masqueraded, they see the active director's address. They need no gateway and may be
-                      behind a router, but open connections end when the VIP moves.
+                      behind a router, but open connections end when the VIP moves or this field changes.
                     enum:
                     - Preserved
                     - Masqueraded
@@ -905,8 +905,7 @@ spec:
                   not ready. Remove, the default, removes the server and ends its connections. Quiesce stops
                   new connections and keeps existing ones open (keepalived: inhibit_on_failure). Persistent
                   clients move to another server, unless the DirectorPool's ipvs.persistenceAtZeroWeight is Keep.
-                  The scheduler mh always uses Quiesce for TCP, because a removal would move other servers'
-                  connections after a takeover.
+                  The scheduler mh always uses Quiesce for TCP and SCTP.
                 enum:
                 - Remove
                 - Quiesce
@@ -914,8 +913,8 @@ spec:
               onNodeFailure:
                 description: |-
                   onNodeFailure replaces onFailure for a real server with the forwarding method Node whose node stops
-                  answering the directors, which they notice within 2s. With Remove, each client gets a reset for its next
-                  packet and can reconnect. With Quiesce, clients wait for the node or for their own timeouts. Defaults to
+                  answering the directors, which they notice within 2s. With Remove, clients get a reset and can
+                  reconnect. With Quiesce, clients wait for the node or for their own timeouts. Defaults to
                   onFailure. The scheduler mh always uses Quiesce for TCP.
                 enum:
                 - Remove
@@ -924,9 +923,10 @@ spec:
               passiveDetection:
                 description: |-
                   passiveDetection controls passive failure detection on TCP ports. With Enabled, a real server
-                  whose new connections stop completing their handshakes is probed immediately, and gets no new
-                  connections if the probe fails. With Disabled, only health checks and readiness take a server
-                  out of service. Defaults to the DirectorPool's passiveDetection.
+                  gets no new connections if its clients' handshakes and a probe fail. It does not cover port ranges,
+                  persistence across ports, the scheduler dh, sh without Fallback, or servers that never answer probes
+                  of their own address. Defaults to the DirectorPool's passiveDetection. For a Service, set it in the
+                  Service's VirtualServer.
                 enum:
                 - Enabled
                 - Disabled
@@ -1055,7 +1055,8 @@ spec:
                       description: |-
                         endPort makes this entry the range from port to endPort, inclusive; 1 to 65535 is all ports.
                         Real servers see the port that the client used. A range shares its scheduler state, persistence
-                        and health, and requires the DirectorPool's guard. At most 64 entries can be ranges.
+                        and health, and requires the DirectorPool's guard. Metrics count it under port, and changing port ends
+                        its connections. At most 64 entries can be ranges.
                       format: int32
                       maximum: 65535
                       minimum: 1
@@ -1231,8 +1232,8 @@ spec:
                   hashing), sed (shortest expected delay), nq (never queue), fo (weighted failover), ovf
                   (weighted overflow) or twos (power of two choices). Defaults to wlc. rr and lc treat all
                   nonzero weights as equal. With mh, open TCP connections survive a director crash even without
-                  connection sync, unless the condition Accepted reports a connectionLimit that prevents it. If the
-                  kernel lacks the scheduler's module, the VirtualServer reports SchedulerUnavailable.
+                  connection sync, unless the condition Accepted reports a connectionLimit that prevents it. dh, fo and
+                  ovf cannot use pods with the method Node.
                 enum:
                 - rr
                 - wrr
@@ -1252,7 +1253,7 @@ spec:
               schedulerFlags:
                 description: |-
                   schedulerFlags modify the schedulers sh and mh. Port includes the client's port in the hash.
-                  Fallback selects another real server if the hashed one is down or overloaded, instead of
+                  Fallback selects another real server if the hashed one is down, drained or overloaded, instead of
                   refusing the connection. mh always falls back.
                 items:
                   description: SchedulerFlag modifies a hashing scheduler.
@@ -1276,16 +1277,14 @@ spec:
               slowStart:
                 description: |-
                   slowStart gradually increases the weight of a real server that becomes healthy. If omitted,
-                  the server gets its full weight immediately. The scheduler mh ignores it, because all
-                  directors must use the same weights.
+                  the server gets its full weight immediately. The scheduler mh ignores it.
                 properties:
                   duration:
                     default: 0s
                     description: |-
                       duration is the time that a newly healthy real server takes to reach its full weight, in
-                      equal steps. Defaults to 0s, which disables slow start. While it is enabled, kernel weights
-                      are scaled by up to 100, so that a weight of 1 can be divided. The schedulers fo and ovf do
-                      not support it. The valid range is 0s to 1h.
+                      equal steps. Defaults to 0s, which disables slow start. The schedulers fo and ovf do not
+                      support it. The valid range is 0s to 1h.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -1298,8 +1297,7 @@ spec:
                 description: |-
                   sorryServer receives all new connections while the quorum is lost. Healthy real servers keep
                   their existing connections. When the quorum returns, the sorry server keeps its own for up to
-                  drain.timeout. The switch in either direction leaves no gap. If omitted, the remaining healthy
-                  servers keep receiving connections.
+                  drain.timeout. If omitted, the remaining healthy servers keep receiving connections.
                 properties:
                   address:
                     description: |-
@@ -1367,8 +1365,8 @@ spec:
                 x-kubernetes-list-type: set
               whenAllFail:
                 description: |-
-                  whenAllFail determines what happens when all real servers of a port fail their health checks,
-                  which may indicate a broken check. Stop sends new connections only to the sorry server, if
+                  whenAllFail determines what happens when all real servers of a port fail their health checks.
+                  Stop sends new connections only to the sorry server, if
                   there is one, as keepalived does. Overrule keeps the servers in service, except unready pods
                   and pods on dead nodes, and reports ChecksOverruled. Defaults to Overrule if all real servers
                   are pods and there is no sorry server, and to Stop otherwise. Use Stop if a check selects

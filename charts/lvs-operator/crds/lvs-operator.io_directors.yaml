@@ -493,8 +493,8 @@ spec:
                 type: string
               syncPorts:
                 description: |-
-                  syncPorts is the number of UDP ports that this director's sync daemons use. It is the value that
-                  the sysctl net.ipv4.vs.sync_ports had when they started. Directors of earlier versions omit it.
+                  syncPorts is the number of UDP ports that this director's sync daemons use, from the sysctl
+                  net.ipv4.vs.sync_ports. Directors of earlier versions omit it.
                 format: int32
                 maximum: 64
                 minimum: 1
