@@ -81,7 +81,7 @@ func (k *GossipKeys) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 	keys, err := keylist.Parse(secret.Data[KeysEntry])
 	if err != nil {
 		k.Events.Eventf(&secret, nil, corev1.EventTypeWarning, reasonKeysInvalid, "Read",
-			"%s: %v; directors keep using their current keys", KeysEntry, err)
+			"%s: %v; directors keep using their current keys until you correct this Secret, or delete it to get a new key", KeysEntry, err)
 		// Only an edit can fix this, and that causes an event.
 		return reconcile.Result{}, reconcile.TerminalError(fmt.Errorf("reading %s of Secret %s: %w", KeysEntry, KeysSecret, err))
 	}

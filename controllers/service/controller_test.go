@@ -336,7 +336,7 @@ func TestExhaustedRangeIsReported(t *testing.T) {
 	slices.Sort(got)
 	want := []string{
 		"Normal Announced 192.0.2.10 is announced by director lb-1",
-		"Warning RangeExhausted no address is free in range office of DirectorPool default",
+		"Warning RangeExhausted no address is free in range office of DirectorPool default; to add addresses, change the chart value range or pool.allow",
 	}
 	if diff := cmp.Diff(want, got); diff != "" || len(s.events.Events) > 0 {
 		t.Errorf("events differ (-want +got), and there are %d more:\n%s", len(s.events.Events), diff)

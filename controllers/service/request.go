@@ -48,7 +48,8 @@ func requestOf(service *corev1.Service, enabled []string) (*ipam.Service, []ipam
 	request := baseRequest(service)
 	if excess := cmp.Or(oversize(service), tooManyRules(service, len(service.Spec.Ports))); excess != "" {
 		request.Frozen = true
-		return request, []ipam.Problem{{Reason: reasonTooLong, Message: excess + "; the Service keeps the addresses and ports that it has, and gets no others"}}
+		message := excess + "; the Service keeps the addresses and ports that it has, and gets no others until you reduce or split it"
+		return request, []ipam.Problem{{Reason: reasonTooLong, Message: message}}
 	}
 	o := optionsOf(service, enabled)
 	request.Range, request.ForeignRange = o.rangeName.value, o.rangeName.foreign()

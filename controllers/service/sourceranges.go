@@ -125,11 +125,12 @@ func sourceRangeProblem(service *corev1.Service, ports int) *ipam.Problem {
 		problem := &ipam.Problem{Reason: reasonSourceRanges, Message: fmt.Sprintf("loadBalancerSourceRanges: %v, %s", err, consequence)}
 		if errors.Is(err, errTooManyRanges) {
 			problem.Reason = reasonTooLong
+			problem.Message += "; use fewer ranges"
 		}
 		return problem
 	}
 	if excess := tooManyRules(service, ports); excess != "" {
-		return &ipam.Problem{Reason: reasonTooLong, Message: excess + ", " + consequence}
+		return &ipam.Problem{Reason: reasonTooLong, Message: excess + ", " + consequence + "; use fewer ranges or ports"}
 	}
 	return nil
 }

@@ -341,6 +341,7 @@ func (c Conflict) message() string {
 
 func (s *conditionSet) kernelAnswers(answering Answering) {
 	const kind = v1alpha1.ConditionKernelAnswers
+	const remedy = "; if the pool has no standby, add one, or set the chart value pool.guard to Enabled and load the module nft_dup_netdev"
 	switch answering {
 	case AnsweringAlone:
 		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonAlone, "no other director can take over, so the kernel answers for the VIPs even while the director restarts")
@@ -348,10 +349,10 @@ func (s *conditionSet) kernelAnswers(answering Answering) {
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonPeerPresent, "another director can take over, so only the director process answers for the VIPs")
 	case AnsweringUnsafe:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonNodeAddressDetection,
-			"Talos or Cilium would take the VIPs for addresses of the node, so only the director process answers for them")
+			"Talos or Cilium would take the VIPs for addresses of the node, so only the director process answers for them"+remedy)
 	case AnsweringRestricted:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonEnforced,
-			"a range is only for BGP, so only the director process answers for the other VIPs")
+			"a range is only for BGP, so only the director process answers for the other VIPs"+remedy)
 	case AnsweringStandby:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonStandby, "the director is a standby and does not answer for the VIPs")
 	}

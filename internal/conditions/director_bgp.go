@@ -87,7 +87,8 @@ func (s *conditionSet) routePolicy(in *Routing) {
 	case !in.HasPolicy:
 	case len(in.Older) > 0:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonOlderDirector,
-			"older directors ignore withdraw, ranges and rackLabel, and send every route to every peer; upgrade "+firstFew(in.Older))
+			"older directors ignore withdraw, ranges and rackLabel, and send every route to every peer; upgrade "+firstFew(in.Older)+
+				"; if a director no longer exists, delete its Director object")
 	default:
 		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonEnforced, "all directors apply the pool's BGP settings")
 	}

@@ -48,7 +48,8 @@ func (s *conditionSet) connectionsSynced(in Syncing, source netip.Addr) {
 	const kind = v1alpha1.ConditionConnectionsSynced
 	switch fault := cmp.Or(in.addressFault(source), in.peerFault(source), in.portsFault()); {
 	case in.Disabled:
-		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonSyncDisabled, "connection sync is disabled in the DirectorPool")
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonSyncDisabled,
+			"connection sync is disabled in the DirectorPool; to enable it, set the chart value pool.connectionSync.mode to Enabled")
 	case in.Failure.isSet():
 		s.set(kind, metav1.ConditionFalse, cmp.Or(in.Failure.Reason, v1alpha1.ReasonSyncFailed), in.Failure.Message)
 	case !in.Running:

@@ -63,7 +63,8 @@ func (r *rejoined) expectWaiting(t *testing.T, gossiping bool) {
 		}
 		advance(time.Second)
 	}
-	if got := r.waiting(); got != (Waiting{WaitingForPeer, "the kernel of lb-2 still answers for the VIPs"}) || r.leads(0) {
+	want := Waiting{WaitingForPeer, "the kernel of lb-2 still answers for the VIPs; if this persists, check that director's pod and its access to the API server"}
+	if got := r.waiting(); got != want || r.leads(0) {
 		t.Fatalf("waiting = %+v, active: %t", got, r.leads(0))
 	}
 }

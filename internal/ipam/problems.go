@@ -66,6 +66,9 @@ const (
 // the chart's pool conflicts with the next upgrade.
 const interfaceHint = "; if a router forwards that network to the nodes, set the pool's interface (the chart value pool.interface)"
 
+// rangeHint is the remedy for a lack of addresses. It is not an order, because it also ends notices about Services that work.
+const rangeHint = "; to add addresses, change the chart value range or pool.allow"
+
 func problemf(reason, format string, args ...any) Problem {
 	return Problem{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
@@ -75,16 +78,17 @@ func (a Allocator) refusal(s *Service, addr netip.Addr) Problem {
 	claim := a.Claims[addr]
 	switch a.obstacle(s, addr, claim) {
 	case notAllowed:
-		return problemf(ReasonAddressNotAllowed, "no DirectorPool offers %s to this Service in namespace %s", addr, s.Service.Namespace)
+		return problemf(ReasonAddressNotAllowed, "no DirectorPool offers %s to this Service in namespace %s; request another address, "+
+			"or add this one to the chart value range or pool.allow", addr, s.Service.Namespace)
 	case reservedAddress:
 		return problemf(ReasonAddressNotAllowed, "%s is %s", addr, a.Reserved(addr))
 	case unreachable:
 		return problemf(ReasonRangeUnreachable, "no node is on the network of %s%s", addr, interfaceHint)
 	case usedByServer:
 		if user, _ := a.userOf(s, addr, claim); user.Name.Namespace == s.Service.Namespace {
-			return problemf(ReasonAddressNotAllowed, "%s is used by VirtualServer %s", addr, user.Name)
+			return problemf(ReasonAddressNotAllowed, "%s is used by VirtualServer %s; request another address, or delete that VirtualServer", addr, user.Name)
 		}
-		return problemf(ReasonAddressNotAllowed, "%s is used by a VirtualServer of another namespace", addr)
+		return problemf(ReasonAddressNotAllowed, "%s is used by a VirtualServer of another namespace; request another address", addr)
 	case reservedForAnother:
 		return problemf(ReasonAddressInUse, "%s is reserved for a deleted Service of another namespace until %s; an administrator can delete its AddressClaim to release it",
 			addr, a.reservedUntil(s, addr, claim).UTC().Format(time.RFC3339))
@@ -92,7 +96,7 @@ func (a Allocator) refusal(s *Service, addr netip.Addr) Problem {
 		return problemf(ReasonAddressInUse, "%s is used by %s; to share it, give all of its Services the annotation lvs-operator.io/share with the same key",
 			addr, describeHolders(claim.Holders, s))
 	case full:
-		return problemf(ReasonAddressInUse, "%s is shared by %d Services, which is the limit", addr, maxHolders)
+		return problemf(ReasonAddressInUse, "%s is shared by %d Services, which is the limit; request another address", addr, maxHolders)
 	case allPortsInUse, somePortsInUse:
 		return problemf(ReasonAddressInUse, "%s", a.portProblem(s, addr, claim.availablePorts(s, a.Now)).Message)
 	default:
@@ -108,13 +112,13 @@ func (a Allocator) portProblem(s *Service, addr netip.Addr, has []Port) Problem 
 			continue
 		}
 		if i := slices.IndexFunc(claim.Holders, func(h Holder) bool { return hasPort(h.Ports, port) }); i >= 0 {
-			return problemf(ReasonPortInUse, "%s on %s is used by %s", port, addr, describeHolders(claim.Holders[i:i+1], s))
+			return problemf(ReasonPortInUse, "%s on %s is used by %s; use another port or address", port, addr, describeHolders(claim.Holders[i:i+1], s))
 		}
 		if slices.ContainsFunc(claim.HeldFor, func(f Former) bool { return hasPort(f.Ports, port) && a.Now.Sub(f.Until) < GracePeriod }) {
 			return problemf(ReasonPortInUse, "%s on %s is reserved for a deleted Service, for up to %.0f minutes", port, addr, GracePeriod.Minutes())
 		}
 	}
-	return problemf(ReasonPortInUse, "the Services on %s would have more than %d ports together", addr, maxAddressPorts)
+	return problemf(ReasonPortInUse, "the Services on %s would have more than %d ports together; request another address", addr, maxAddressPorts)
 }
 
 // describeHolders lists the other holders of an address. It names only those in the namespace of s.
@@ -158,16 +162,17 @@ func shortage(s *Service, family Family, supplies []*supply) Problem {
 		hint += "; no node is on the network of " + strings.Join(unreached, ", ") + interfaceHint
 		fallthrough
 	case len(exhausted) > 0:
-		return problemf(ReasonRangeExhausted, "no address is free in %s%s", strings.Join(exhausted, ", "), hint)
+		return problemf(ReasonRangeExhausted, "no address is free in %s%s%s", strings.Join(exhausted, ", "), hint, rangeHint)
 	case len(unreached) > 0:
 		return problemf(ReasonRangeUnreachable, "no node is on the network of %s%s", strings.Join(unreached, ", "), interfaceHint)
 	case len(supplies) > 0:
-		return problemf(ReasonNoRange, "no range that this Service may use has IPv%d addresses", family)
+		return problemf(ReasonNoRange, "no range that this Service may use has IPv%d addresses%s", family, rangeHint)
 	case s.Range != "":
 		return problemf(ReasonNoRange, "no DirectorPool has a range named %.253s for this Service in namespace %s: give a range that name, or remove the annotation",
 			s.Range, s.Service.Namespace)
 	default:
-		return problemf(ReasonNoRange, "no DirectorPool has an Automatic range for this Service in namespace %s, and the Service requests no address or range", s.Service.Namespace)
+		return problemf(ReasonNoRange, "no DirectorPool has an Automatic range for this Service in namespace %s, and the Service requests no address or range; "+
+			"request one, or set the chart value range", s.Service.Namespace)
 	}
 }
 
@@ -181,7 +186,8 @@ func (a Allocator) review(s *Service, addr netip.Addr, holder Holder) []Problem 
 		problems = append(problems, a.portProblem(s, addr, holder.Ports))
 	}
 	if s.Range != "" && holder.Range != s.Range && (s.requests(addr) || a.mayKeep(s, addr)) {
-		problem := problemf(ReasonNoRange, "the Service requests the range %.253s, but no range of that name has its address %s", s.Range, addr)
+		problem := problemf(ReasonNoRange, "the Service requests the range %.253s, but no range of that name has its address %s; correct or remove the annotation",
+			s.Range, addr)
 		problem.Severity = Warning
 		problems = append(problems, problem)
 	}
@@ -197,7 +203,7 @@ func separation(s *Service, addr netip.Addr, peer *Service, at netip.Addr) Probl
 	problem := problemf(ReasonNotShared, "the Service has %s, but %s with the same sharing key has %s", addr, describeHolders([]Holder{peer.Holder}, s), at)
 	problem.Severity = Warning
 	if port := commonPort(s.Ports, peer.Ports); port != "" {
-		problem.Message += fmt.Sprintf(": both use %s", port)
+		problem.Message += fmt.Sprintf(": both use %s, so change that port, or remove the key", port)
 		return problem
 	}
 	problem.Message += ": an assigned address does not move, so request the same address for both"

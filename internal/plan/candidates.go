@@ -213,7 +213,8 @@ func (r *resolver) checkReachable(addr netip.Addr, method forwarding.Method) *ad
 	case !method.Adjacent, !reach.known, reach.Local && r.isDirector(addr):
 		return nil
 	case reach.Local:
-		return admission.Deny(v1alpha1.ReasonRealServerIsDirector, "%s is an address of the director's own node", addr)
+		return admission.Deny(v1alpha1.ReasonRealServerIsDirector,
+			"%s is an address of the director's own node; use the address that its Director reports in status.address", addr)
 	case reach.Gateway.IsValid():
 		return admission.Deny(v1alpha1.ReasonNotAdjacent, "%s is behind gateway %s, but direct routing requires a directly connected network",
 			addr, reach.Gateway)

@@ -119,7 +119,8 @@ func (r *Reconciler) warn(err error) {
 
 func (r *Reconciler) publish(status flowcache.Status, err error) {
 	if err != nil {
-		status = flowcache.Status{Reason: v1alpha1.ReasonFlowCacheFailed, Message: "traffic takes the default path: " + err.Error()}
+		const remedy = "; check the kernel's version, modules and JIT compiler, and whether seccomp or SELinux forbids eBPF"
+		status = flowcache.Status{Reason: v1alpha1.ReasonFlowCacheFailed, Message: "traffic takes the default path: " + err.Error() + remedy}
 	}
 	if *r.status.Swap(&status) != status {
 		r.cfg.Log.Info("The state of the flow cache changed", "reason", status.Reason, "message", status.Message)

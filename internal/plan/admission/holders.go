@@ -29,7 +29,8 @@ func (a *Admitter) checkHolder(addr netip.Addr, vs *parsed.VirtualServer, allowe
 	if !slices.ContainsFunc(a.holders(addr), func(h v1alpha1.AddressHolder) bool {
 		return h.Namespace == vs.Holder.Namespace && h.Service == vs.Holder.Name
 	}) {
-		return Deny(v1alpha1.ReasonAddressNotAllowed, "Service %s is not a holder of the AddressClaim for %s", vs.Holder, addr)
+		return Deny(v1alpha1.ReasonAddressNotAllowed, "Service %s is not a holder of the AddressClaim for %s; "+
+			"if you created this VirtualServer yourself, remove its label %s", vs.Holder, addr, v1alpha1.LabelService)
 	}
 	if pool := a.in.AddressClaims[addr].DirectorPoolName; pool != a.in.Pool.Name && !allowed.addresses.Contains(addr) {
 		return Deny(v1alpha1.ReasonAddressNotAllowed, "Service %s holds %s in DirectorPool %q, not in %q", vs.Holder, addr, pool, a.in.Pool.Name)

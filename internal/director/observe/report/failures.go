@@ -17,6 +17,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
+// loadModule is the remedy for a missing module, which the operator never loads itself.
+const loadModule = "; load the module on the director's node"
+
 // Failure maps an error to a condition reason. Errors that only mean "not yet" map to none.
 func Failure(err error) conditions.Failure {
 	var (
@@ -29,7 +32,7 @@ func Failure(err error) conditions.Failure {
 		errors.Is(err, programmer.ErrDirectorsUnknown):
 		return conditions.Failure{}
 	case errors.Is(err, ipvs.ErrNoIPVS):
-		return conditions.Failure{Reason: v1alpha1.ReasonIPVSUnavailable, Message: "the kernel has no IPVS (module ip_vs)"}
+		return conditions.Failure{Reason: v1alpha1.ReasonIPVSUnavailable, Message: "the kernel has no IPVS (module ip_vs)" + loadModule}
 	case errors.Is(err, uplink.ErrNeedsGuard):
 		return conditions.Failure{Reason: v1alpha1.ReasonGuardDisabled, Message: err.Error()}
 	case errors.Is(err, netstate.ErrForwardingDisabled):
@@ -41,9 +44,9 @@ func Failure(err error) conditions.Failure {
 	case errors.Is(err, programmer.ErrSourceRangesNotEnforced):
 		return conditions.Failure{Reason: v1alpha1.ReasonSourceRangesNotEnforced, Message: err.Error()}
 	case errors.As(err, &module):
-		return conditions.Failure{Reason: v1alpha1.ReasonModuleMissing, Message: err.Error()}
+		return conditions.Failure{Reason: v1alpha1.ReasonModuleMissing, Message: err.Error() + loadModule}
 	case errors.As(err, &scheduler):
-		return conditions.Failure{Reason: v1alpha1.ReasonSchedulerUnavailable, Message: scheduler.Error()}
+		return conditions.Failure{Reason: v1alpha1.ReasonSchedulerUnavailable, Message: scheduler.Error() + loadModule + ", or use another scheduler"}
 	default:
 		return conditions.Failure{Reason: v1alpha1.ReasonKernelError, Message: err.Error()}
 	}

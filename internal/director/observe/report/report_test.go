@@ -47,7 +47,10 @@ func TestFailureReasons(t *testing.T) {
 		{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.1")}, Err: errors.New("no space left")},
 		{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.2")}, Err: ipvs.SchedulerUnavailable{Name: "mh"}},
 	})
-	want := conditions.Failure{Reason: v1alpha1.ReasonSchedulerUnavailable, Message: `192.0.2.2: the kernel has no scheduler "mh" (module ip_vs_mh)`}
+	want := conditions.Failure{
+		Reason:  v1alpha1.ReasonSchedulerUnavailable,
+		Message: `192.0.2.2: the kernel has no scheduler "mh" (module ip_vs_mh); load the module on the director's node, or use another scheduler`,
+	}
 	if diff := cmp.Diff(want, lacking); diff != "" {
 		t.Errorf("lacking (-want +got):\n%s", diff)
 	}
@@ -76,11 +79,12 @@ func TestStatusListsMissingModules(t *testing.T) {
 	if diff := cmp.Diff(want, conditions.Director(outcome).MissingModules); diff != "" {
 		t.Errorf("missing modules (-want +got):\n%s", diff)
 	}
+	remedies := map[string]string{v1alpha1.ReasonModuleMissing: loadModule}
 	for reason, err := range map[string]error{
 		v1alpha1.ReasonModuleMissing:           fmt.Errorf("adding a service: %w", module),
 		v1alpha1.ReasonSourceRangesNotEnforced: fmt.Errorf("%w: %w", programmer.ErrSourceRangesNotEnforced, module),
 	} {
-		if got := Failure(err); got.Reason != reason || got.Message != err.Error() {
+		if got := Failure(err); got.Reason != reason || got.Message != err.Error()+remedies[reason] {
 			t.Errorf("Failure(%v) = %+v, want the reason %s", err, got, reason)
 		}
 	}
