@@ -12,7 +12,7 @@ const (
 
 	// ConditionReady indicates whether an object does its work.
 	//   - VirtualServer: `Ready` indicates whether each port has a healthy real server, or its quorum.
-	//   - Director: `Ready` indicates whether the kernel is programmed. When False, it has a reason of `Programmed`.
+	//   - Director: `Ready` indicates whether the kernel is programmed. When False, it uses the reasons of a VirtualServer's `Programmed`.
 	//   - RealServerNode: `Ready` indicates whether the pods that use direct routing have their VIPs.
 	ConditionReady = "Ready"
 )
@@ -64,7 +64,8 @@ const (
 	// VirtualServer uses.
 	ConditionIPVSAvailable = "IPVSAvailable"
 
-	// ConditionFullyProgrammed indicates whether the kernel has accepted all VIPs. When False, it has a reason of `Programmed`.
+	// ConditionFullyProgrammed indicates whether the kernel has accepted all VIPs. When False, it uses the reasons of a
+	// VirtualServer's `Programmed`.
 	//
 	// While it is False, the director ranks last and hands over to a fully programmed peer, if there is one.
 	ConditionFullyProgrammed = "FullyProgrammed"
@@ -137,7 +138,7 @@ const (
 	//   - Director Candidate (False): No pool selects the node.
 	ReasonNoDirectorPool = "NoDirectorPool"
 
-	// ReasonAddressNotAllowed means that the pool does not grant the VIP to the namespace.
+	// ReasonAddressNotAllowed means that the pool (the chart value `pool.allow`) does not grant the VIP to the namespace.
 	//   - VirtualServer Accepted (False)
 	ReasonAddressNotAllowed = "AddressNotAllowed"
 
@@ -162,7 +163,7 @@ const (
 	//   - Excluded real server: The server exceeds the VirtualServer's size limit.
 	ReasonTooLarge = "TooLarge"
 
-	// ReasonRealServerNotAllowed means that the pool does not grant a real server's address to the namespace.
+	// ReasonRealServerNotAllowed means that the pool (`pool.allow[].realServers`) does not grant a real server's address to the namespace.
 	//   - VirtualServer Accepted (False)
 	//   - Excluded real server: The pool does not allow the endpoint, or it is the sorry server.
 	ReasonRealServerNotAllowed = "RealServerNotAllowed"
@@ -207,8 +208,8 @@ const (
 	// Deprecated: Only directors of earlier versions report this reason.
 	ReasonKubeProxyIPVS = "KubeProxyIPVS"
 
-	// ReasonGuardDisabled means that the pool disables the guard, which a setting requires. Source ranges, connection limits, NAT,
-	// port ranges and persistence across ports all do.
+	// ReasonGuardDisabled means that the pool disables the guard (`pool.guard`), which a setting requires. Source ranges, connection
+	// limits, NAT, port ranges and persistence across ports all do.
 	//   - VirtualServer Accepted (False)
 	//   - VirtualServer Programmed (False): The pool disables the guard, which kube-proxy's `ipvs` mode requires.
 	ReasonGuardDisabled = "GuardDisabled"
@@ -258,12 +259,14 @@ const (
 	//   - Pod real-server-ready (False): The pod is sandboxed, and can never have a VIP.
 	ReasonOwnNetworkStack = "OwnNetworkStack"
 
-	// ReasonNotAdjacent means that the server is not on the director's L2 network, and cannot be reached through its node either.
+	// ReasonNotAdjacent means that the forwarding method cannot reach the server; outside the directors' L2 network, a host needs
+	// `TUN` and a pod needs `Node`.
 	//   - Excluded real server
 	//   - VirtualServer EgressReady (False): The directors cannot tell two nodes' addresses apart.
 	ReasonNotAdjacent = "NotAdjacent"
 
-	// ReasonServicePortMismatch means that no port of the endpoint matches, or direct routing would have to change the port.
+	// ReasonServicePortMismatch means that no port of the endpoint matches, or direct routing would have to change the port,
+	// which the method `Node` can do for a pod.
 	//   - Excluded real server
 	ReasonServicePortMismatch = "ServicePortMismatch"
 

@@ -173,8 +173,8 @@ const (
 	//   - Director ConnectionsSynced (False)
 	ReasonSyncDisabled = "SyncDisabled"
 
-	// ReasonSyncDaemonTaken means that another program, such as keepalived with `lvs_sync_daemon`, has started the IPVS sync
-	// daemons, which run until you stop them with `ipvsadm --stop-daemon`. Their settings differ, and the director leaves them.
+	// ReasonSyncDaemonTaken means that another program, such as keepalived, has started the IPVS sync daemons.
+	// Their settings differ, and the director leaves them.
 	//   - Director ConnectionsSynced (False)
 	ReasonSyncDaemonTaken = "SyncDaemonTaken"
 

@@ -50,8 +50,8 @@ const (
 	//   - VirtualServer Ready (False): No known host answers on the VIP's interface.
 	ReasonNeighborsSilent = "NeighborsSilent"
 
-	// ReasonGatewayUnusable means that a gateway is on none of the director's networks, or is a
-	// reserved address.
+	// ReasonGatewayUnusable means that a gateway is on none of the director's networks or is a
+	// reserved address, or the pool disables the guard.
 	//   - Director GatewaysReady (False)
 	ReasonGatewayUnusable = "GatewayUnusable"
 )

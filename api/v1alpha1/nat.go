@@ -35,7 +35,7 @@ type Gateway struct {
 
 // Reasons that concern the forwarding method NAT.
 const (
-	// ReasonNoGateway means that NAT needs a gateway on the interface to the server, and the pool has none.
+	// ReasonNoGateway means that NAT needs a gateway (`pool.gateways`) on the interface to the server, and the pool has none.
 	//   - Excluded real server
 	ReasonNoGateway = "NoGateway"
 

@@ -73,8 +73,8 @@ services:
   #
   # With ClusterProxy, NetworkPolicies treat client pods as they do behind MetalLB.
   internalClients: Directors
-  # `ClusterProxy` lets kube-proxy forward all Services, for nodes behind a VPN or an anti-spoofing filter. Pods then do
-  # not see the client's address. A change can end open connections.
+  # `ClusterProxy` lets kube-proxy forward the Services that need no feature of the directors, for nodes behind a VPN or
+  # an anti-spoofing filter. Pods then do not see the client's address. A change can end open connections.
   #
   # A failover then ends open connections too. A Service's annotation takes precedence, and a Service with the policy
   # Local, egress or balancing settings keeps the directors' forwarding.

@@ -152,7 +152,7 @@ const (
 	// Excluded means that the node is excluded from load balancers, and the successor's is not.
 	//   - Role change (to standby)
 	Excluded Reason = "Excluded"
-	// Preempted means that the successor has a higher priority.
+	// Preempted means that the successor has a higher priority, and `pool.election.preemption.policy` is not `Never`.
 	//   - Role change (to standby)
 	Preempted Reason = "Preempted"
 	// Balanced means that the successor has the same rank and fewer groups.

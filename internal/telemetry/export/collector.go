@@ -34,7 +34,7 @@ var (
 	portCached      = describe("lvs_virtualserver_cached_packets_total", "The part of the received packets that the flow cache forwarded.")
 	portDropped     = describe("lvs_virtualserver_dropped_connections_total", "Attempts that exceeded the connectionLimit. The first port's series covers all ports.")
 	portBytes       = describe("lvs_virtualserver_received_bytes_total", "Bytes from clients that this director forwarded, including IP headers.")
-	portActive      = describe("lvs_virtualserver_active_connections", "Established connections. Only the active director reports them.")
+	portActive      = describe("lvs_virtualserver_active_connections", "Established connections and handshakes. Only the active director reports them.")
 	portServers     = describe("lvs_virtualserver_ready_servers", "Real servers that get new connections. Only the active director reports them.")
 	portQuorum      = describe("lvs_virtualserver_quorum_lost", "1 while the healthy weight is below the quorum. Only the active director reports it.")
 
@@ -44,7 +44,7 @@ var (
 	serverBytes       = describeServer("lvs_server_received_bytes_total", "Bytes forwarded to the real server.")
 	serverSentPackets = describeServer("lvs_server_sent_packets_total", "Packets in the server's replies. Absent with DR and TUN.")
 	serverSentBytes   = describeServer("lvs_server_sent_bytes_total", "Bytes in the server's replies. Absent with DR and TUN.")
-	serverActive      = describeServer("lvs_server_active_connections", "Established connections of the real server.")
+	serverActive      = describeServer("lvs_server_active_connections", "Established connections of the real server. A director also counts handshakes.")
 	serverState       = describeServer("lvs_server_state", "1 for the real server's state on the active director: Up, Down, Unknown, Draining or Disabled.", "state")
 	serverWeight      = describeServer("lvs_server_weight", "The real server's weight in the active director's kernel.")
 	checkDuration     = describeServer("lvs_server_check_duration_seconds", "Duration of this director's last attempt of the health check.", "check")
