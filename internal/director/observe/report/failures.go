@@ -5,6 +5,7 @@ package report
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
@@ -43,6 +44,9 @@ func Failure(err error) conditions.Failure {
 		return conditions.Failure{Reason: v1alpha1.ReasonAddressClaimed, Message: err.Error()}
 	case errors.Is(err, programmer.ErrSourceRangesNotEnforced):
 		return conditions.Failure{Reason: v1alpha1.ReasonSourceRangesNotEnforced, Message: err.Error()}
+	case errors.As(err, &module) && strings.HasPrefix(module.Name, "CONFIG_"):
+		// This is an option of the kernel's build, so there is no module to load.
+		return conditions.Failure{Reason: v1alpha1.ReasonModuleMissing, Message: err.Error()}
 	case errors.As(err, &module):
 		return conditions.Failure{Reason: v1alpha1.ReasonModuleMissing, Message: err.Error() + loadModule}
 	case errors.As(err, &scheduler):

@@ -56,6 +56,15 @@ func TestFailureReasons(t *testing.T) {
 	}
 }
 
+func TestOnlyAModuleIsToBeLoaded(t *testing.T) {
+	for name, want := range map[string]bool{"dummy": true, "CONFIG_IP_VS_PROTO_SCTP": false} {
+		got := Failure(kmod.Missing{Name: name, Feature: "a feature"})
+		if got.Reason != v1alpha1.ReasonModuleMissing || strings.Contains(got.Message, "load the module") != want {
+			t.Errorf("%s: failure = %+v, want the advice to load it: %t", name, got, want)
+		}
+	}
+}
+
 func TestRefusedVIPsAreSummarized(t *testing.T) {
 	want := conditions.Failure{Reason: v1alpha1.ReasonKernelError, Message: "2 VIPs; 192.0.2.1: no space left"}
 	got := Refused([]programmer.Failure{
