@@ -214,7 +214,7 @@ func (r *resolver) checkReachable(addr netip.Addr, method forwarding.Method) *ad
 		return nil
 	case reach.Local:
 		return admission.Deny(v1alpha1.ReasonRealServerIsDirector,
-			"%s is an address of the director's own node; use the address that its Director reports in status.address", addr)
+			"%s is an address of the director's own node; use the address that its Director reports in status.address or status.ipv6Address", addr)
 	case reach.Gateway.IsValid():
 		return admission.Deny(v1alpha1.ReasonNotAdjacent, "%s is behind gateway %s, but direct routing requires a directly connected network",
 			addr, reach.Gateway)

@@ -322,7 +322,7 @@ func TestForAdjacency(t *testing.T) {
 		"192.168.11.135": "", "192.168.11.110": "", "192.168.11.101": "",
 		"10.244.31.5":  "NotAdjacent 10.244.31.5 is behind gateway 192.168.11.31, but direct routing requires a directly connected network; use forwardingMethod Node to reach the pod through its node",
 		"10.9.0.1":     "NotAdjacent the director has no route to 10.9.0.1; direct routing requires a directly connected network",
-		"192.168.11.4": "RealServerIsDirector 192.168.11.4 is an address of the director's own node; use the address that its Director reports in status.address",
+		"192.168.11.4": "RealServerIsDirector 192.168.11.4 is an address of the director's own node; use the address that its Director reports in status.address or status.ipv6Address",
 	} {
 		got, shown := planned(desired, address)
 		if text := strings.TrimSpace(got.Reason + " " + got.Message); !shown || text != want || (got.Destination >= 0) != (want == "") {
