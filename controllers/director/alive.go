@@ -171,7 +171,8 @@ func (v clusterState) notAlive(name string, superseded, silent bool) (reason, me
 	case !v.podReady(name):
 		return v1alpha1.ReasonPodNotReady, "the node has no ready director pod"
 	case superseded:
-		return v1alpha1.ReasonSuperseded, "another director has taken over, but this one still reports that it is active; check its node and its access to the API server"
+		return v1alpha1.ReasonSuperseded, "another director has taken over, but this one still reports that it is active; " +
+			"check its node and its access to the API server"
 	case silent:
 		return v1alpha1.ReasonSilent, "the other directors no longer receive its gossip; check its node and the gossip port"
 	default:

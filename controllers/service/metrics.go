@@ -21,7 +21,8 @@ const (
 var (
 	usedAddresses = prometheus.NewDesc("lvs_range_used_addresses", "Addresses of the range that Services hold.", []string{"pool", "range"}, nil)
 	freeAddresses = prometheus.NewDesc("lvs_range_free_addresses",
-		"Addresses that new Services can get, in the range's scarcer family. Those reserved for deleted Services count as free.", []string{"pool", "range"}, nil)
+		"Addresses that new Services can get, in the range's scarcer family. Those reserved for deleted Services count as free.",
+		[]string{"pool", "range"}, nil)
 )
 
 // Describe implements prometheus.Collector.

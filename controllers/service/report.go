@@ -113,7 +113,8 @@ func (c *Controller) condition(allocator ipam.Allocator, view *serviceView, prob
 		condition.Message = "directors announce " + formatList(announced)
 		if outside := allocator.Outside(view.name, announced); len(outside) > 0 {
 			condition.Reason = v1alpha1.ReasonAddressOutsideRange
-			condition.Message += fmt.Sprintf("; the Service keeps %s, although no range offers it any longer; restore the range, or request another address", formatList(outside))
+			condition.Message += fmt.Sprintf("; the Service keeps %s, although no range offers it any longer; "+
+				"restore the range, or request another address", formatList(outside))
 		}
 		messages = append(view.forwardingNotes(announced), messages...)
 	default:

@@ -111,7 +111,8 @@ func (c *candidacy) waiting(view *state.View, planned, programmed bool) Waiting 
 	// The kernel of a director that was alone answers every request for the VIPs. If this director took over before
 	// that ends, two nodes would answer.
 	if node := c.answeringPeer(); node != "" {
-		return Waiting{WaitingForPeer, "the kernel of " + node + " still answers for the VIPs; if this persists, check that director's pod and its access to the API server"}
+		return Waiting{WaitingForPeer, "the kernel of " + node + " still answers for the VIPs; " +
+			"if this persists, check that director's pod and its access to the API server"}
 	}
 	if node := handoff.UnawareOfLinks(c.env.Peers(), view.Links); node != "" && c.plans.Worker.Store.HasMarked() {
 		return Waiting{WaitingForPeerGuard, "the guard on " + node + " does not know this director's MAC address yet; " +

@@ -66,7 +66,7 @@ func (f failureDetector) earlyTakeoverAt(overloaded bool) time.Time {
 	// rule. A renewal since its last heartbeat points to the firewall.
 	firewalled := f.network.Probe.Proxied && f.lease.ChangedAt.After(holder.Liveness.LostAt)
 	// Without reference hosts, this node may be the one that is cut off. If this director is overloaded, the holder's
-	// node may only be stalling too. In these doubtful cases the holder must also miss a renewal, which is due after a
+	// node may only be stalling too. In these uncertain cases the holder must also miss a renewal, which is due after a
 	// third of the duration and counts as missing after half.
 	needsMissedRenewal := f.network.Probe.HostsProbed == 0 || overloaded || firewalled
 	if !at.IsZero() && needsMissedRenewal {

@@ -86,7 +86,8 @@ func (a Allocator) refusal(s *Service, addr netip.Addr) Problem {
 		return problemf(ReasonRangeUnreachable, "no node is on the network of %s%s", addr, interfaceHint)
 	case usedByServer:
 		if user, _ := a.userOf(s, addr, claim); user.Name.Namespace == s.Service.Namespace {
-			return problemf(ReasonAddressNotAllowed, "%s is used by VirtualServer %s; request another address, or delete that VirtualServer", addr, user.Name)
+			return problemf(ReasonAddressNotAllowed, "%s is used by VirtualServer %s; request another address, or delete that VirtualServer",
+				addr, user.Name)
 		}
 		return problemf(ReasonAddressNotAllowed, "%s is used by a VirtualServer of another namespace; request another address", addr)
 	case reservedForAnother:
@@ -112,13 +113,15 @@ func (a Allocator) portProblem(s *Service, addr netip.Addr, has []Port) Problem 
 			continue
 		}
 		if i := slices.IndexFunc(claim.Holders, func(h Holder) bool { return hasPort(h.Ports, port) }); i >= 0 {
-			return problemf(ReasonPortInUse, "%s on %s is used by %s; use another port or address", port, addr, describeHolders(claim.Holders[i:i+1], s))
+			return problemf(ReasonPortInUse, "%s on %s is used by %s; use another port or address",
+				port, addr, describeHolders(claim.Holders[i:i+1], s))
 		}
 		if slices.ContainsFunc(claim.HeldFor, func(f Former) bool { return hasPort(f.Ports, port) && a.Now.Sub(f.Until) < GracePeriod }) {
 			return problemf(ReasonPortInUse, "%s on %s is reserved for a deleted Service, for up to %.0f minutes", port, addr, GracePeriod.Minutes())
 		}
 	}
-	return problemf(ReasonPortInUse, "the Services on %s would have more than %d ports together; request another address", addr, maxAddressPorts)
+	return problemf(ReasonPortInUse, "the Services on %s would have more than %d ports together; request another address",
+		addr, maxAddressPorts)
 }
 
 // describeHolders lists the other holders of an address. It names only those in the namespace of s.
@@ -171,7 +174,8 @@ func shortage(s *Service, family Family, supplies []*supply) Problem {
 		return problemf(ReasonNoRange, "no DirectorPool has a range named %.253s for this Service in namespace %s: give a range that name, or remove the annotation",
 			s.Range, s.Service.Namespace)
 	default:
-		return problemf(ReasonNoRange, "no DirectorPool has an Automatic range for this Service in namespace %s, and the Service requests no address or range; "+
+		return problemf(ReasonNoRange, "no DirectorPool has an Automatic range for this Service in namespace %s, "+
+			"and the Service requests no address or range; "+
 			"request one, or set the chart value range", s.Service.Namespace)
 	}
 }
@@ -186,7 +190,8 @@ func (a Allocator) review(s *Service, addr netip.Addr, holder Holder) []Problem 
 		problems = append(problems, a.portProblem(s, addr, holder.Ports))
 	}
 	if s.Range != "" && holder.Range != s.Range && (s.requests(addr) || a.mayKeep(s, addr)) {
-		problem := problemf(ReasonNoRange, "the Service requests the range %.253s, but no range of that name has its address %s; correct or remove the annotation",
+		problem := problemf(ReasonNoRange, "the Service requests the range %.253s, but no range of that name has its address %s; "+
+			"correct or remove the annotation",
 			s.Range, addr)
 		problem.Severity = Warning
 		problems = append(problems, problem)

@@ -48,8 +48,8 @@ func isRemoved(
 	if err != nil {
 		log.Warn("Failed to check whether this node should still run a director; leaving the kernel unchanged", "error", err)
 	}
-	// Most exits are restarts, and a cleanup would end the connections that the kernel still forwards. In doubt,
-	// everything therefore stays for the next process.
+	// Most exits are restarts, and a cleanup would end the connections that the kernel still forwards. If the
+	// answer is unknown, everything therefore stays for the next process.
 	return err == nil && !belongs
 }
 

@@ -88,7 +88,8 @@ func (e *evidence) noReply(observed string) finding {
 	if nat := e.vs.Spec.NAT; nat != nil && nat.ClientAddress == v1alpha1.ClientAddressMasqueraded {
 		return f.fix(sectionNAT, "Find the rule on "+e.active+" that drops forwarded replies", "nft list ruleset")
 	}
-	return f.with(antiSpoofingHint, "if the server's route is correct, check the director's FORWARD chain in iptables-legacy, which directors cannot read").
+	return f.with(antiSpoofingHint,
+		"if the server's route is correct, check the director's FORWARD chain in iptables-legacy, which directors cannot read").
 		fix(sectionNAT, "Route the server's replies through one of the pool's spec.gateways", "ip route replace default via GATEWAY")
 }
 

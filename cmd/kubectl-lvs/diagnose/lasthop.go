@@ -181,7 +181,8 @@ func (e *evidence) brokenHop(h *hop) (finding, bool) {
 				"kubectl -n %s describe networkpolicies", e.vs.Namespace), true
 	default:
 		return failure(CauseNotForwarded, "%s does not forward a connection to the VIP to its %s", h.name, backends(e.vs)).
-			fix(sectionNode, "Look for a rule on "+h.name+" that drops the packets before DNAT. If there is none, restart the agent, which rewrites its rules",
+			fix(sectionNode, "Look for a rule on "+h.name+" that drops the packets before DNAT. "+
+				"If there is none, restart the agent, which rewrites its rules",
 				"kubectl -n %s delete pod -l app.kubernetes.io/component=realserver --field-selector spec.nodeName=%s", e.state.Operator, h.name), true
 	}
 }

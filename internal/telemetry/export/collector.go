@@ -32,11 +32,13 @@ var (
 	portConnections = describe("lvs_virtualserver_connections_total", "Connections or UDP flows that this director scheduled.")
 	portPackets     = describe("lvs_virtualserver_received_packets_total", "Packets from clients that this director forwarded.")
 	portCached      = describe("lvs_virtualserver_cached_packets_total", "The part of the received packets that the flow cache forwarded.")
-	portDropped     = describe("lvs_virtualserver_dropped_connections_total", "Attempts that exceeded the connectionLimit. The first port's series covers all ports.")
-	portBytes       = describe("lvs_virtualserver_received_bytes_total", "Bytes from clients that this director forwarded, including IP headers.")
-	portActive      = describe("lvs_virtualserver_active_connections", "Established connections and handshakes. Only the active director reports them.")
-	portServers     = describe("lvs_virtualserver_ready_servers", "Real servers that get new connections. Only the active director reports them.")
-	portQuorum      = describe("lvs_virtualserver_quorum_lost", "1 while the healthy weight is below the quorum. Only the active director reports it.")
+	portDropped     = describe("lvs_virtualserver_dropped_connections_total",
+		"Attempts that exceeded the connectionLimit. The first port's series covers all ports.")
+	portBytes = describe("lvs_virtualserver_received_bytes_total",
+		"Bytes from clients that this director forwarded, including IP headers.")
+	portActive  = describe("lvs_virtualserver_active_connections", "Established connections and handshakes. Only the active director reports them.")
+	portServers = describe("lvs_virtualserver_ready_servers", "Real servers that get new connections. Only the active director reports them.")
+	portQuorum  = describe("lvs_virtualserver_quorum_lost", "1 while the healthy weight is below the quorum. Only the active director reports it.")
 
 	serverConnections = describeServer("lvs_server_connections_total", "Connections forwarded to the real server.")
 	serverPackets     = describeServer("lvs_server_received_packets_total", "Packets forwarded to the real server.")

@@ -50,7 +50,8 @@ func Failure(err error) conditions.Failure {
 	case errors.As(err, &module):
 		return conditions.Failure{Reason: v1alpha1.ReasonModuleMissing, Message: err.Error() + loadModule}
 	case errors.As(err, &scheduler):
-		return conditions.Failure{Reason: v1alpha1.ReasonSchedulerUnavailable, Message: scheduler.Error() + loadModule + ", or use another scheduler"}
+		message := scheduler.Error() + loadModule + ", or use another scheduler"
+		return conditions.Failure{Reason: v1alpha1.ReasonSchedulerUnavailable, Message: message}
 	default:
 		return conditions.Failure{Reason: v1alpha1.ReasonKernelError, Message: err.Error()}
 	}

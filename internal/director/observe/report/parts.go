@@ -110,7 +110,8 @@ func Syncing(s handoff.SyncStatus, others []peers.Peer) conditions.Syncing {
 	switch {
 	case s.Err == nil:
 	case errors.Is(s.Err, ipvs.ErrSyncDaemonTaken):
-		const remedy = "; turn it off in that program (lvs_sync_daemon in keepalived), then run: ipvsadm --stop-daemon master; ipvsadm --stop-daemon backup"
+		const remedy = "; turn it off in that program (lvs_sync_daemon in keepalived), " +
+			"then run: ipvsadm --stop-daemon master; ipvsadm --stop-daemon backup"
 		syncing.Failure = conditions.Failure{Reason: v1alpha1.ReasonSyncDaemonTaken, Message: s.Err.Error() + remedy}
 	default:
 		syncing.Failure = conditions.Failure{Reason: v1alpha1.ReasonSyncFailed, Message: s.Err.Error()}
