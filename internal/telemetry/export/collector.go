@@ -36,9 +36,11 @@ var (
 		"Attempts that exceeded the connectionLimit. The first port's series covers all ports.")
 	portBytes = describe("lvs_virtualserver_received_bytes_total",
 		"Bytes from clients that this director forwarded, including IP headers.")
-	portActive  = describe("lvs_virtualserver_active_connections", "Established connections and handshakes. Only the active director reports them.")
+	portActive = describe("lvs_virtualserver_active_connections",
+		"Established connections and handshakes. Only the active director reports them.")
 	portServers = describe("lvs_virtualserver_ready_servers", "Real servers that get new connections. Only the active director reports them.")
-	portQuorum  = describe("lvs_virtualserver_quorum_lost", "1 while the healthy weight is below the quorum. Only the active director reports it.")
+	portQuorum  = describe("lvs_virtualserver_quorum_lost",
+		"1 while the healthy weight is below the quorum. Only the active director reports it.")
 
 	serverConnections = describeServer("lvs_server_connections_total", "Connections forwarded to the real server.")
 	serverPackets     = describeServer("lvs_server_received_packets_total", "Packets forwarded to the real server.")
@@ -46,11 +48,13 @@ var (
 	serverBytes       = describeServer("lvs_server_received_bytes_total", "Bytes forwarded to the real server.")
 	serverSentPackets = describeServer("lvs_server_sent_packets_total", "Packets in the server's replies. Absent with DR and TUN.")
 	serverSentBytes   = describeServer("lvs_server_sent_bytes_total", "Bytes in the server's replies. Absent with DR and TUN.")
-	serverActive      = describeServer("lvs_server_active_connections", "Established connections of the real server. A director also counts handshakes.")
-	serverState       = describeServer("lvs_server_state", "1 for the real server's state on the active director: Up, Down, Unknown, Draining or Disabled.", "state")
-	serverWeight      = describeServer("lvs_server_weight", "The real server's weight in the active director's kernel.")
-	checkDuration     = describeServer("lvs_server_check_duration_seconds", "Duration of this director's last attempt of the health check.", "check")
-	checkFailures     = describeServer("lvs_server_check_failures_total", "This director's failed attempts of the health check.", "check")
+	serverActive      = describeServer("lvs_server_active_connections",
+		"Established connections of the real server. A director also counts handshakes.")
+	serverState = describeServer("lvs_server_state",
+		"1 for the real server's state on the active director: Up, Down, Unknown, Draining or Disabled.", "state")
+	serverWeight  = describeServer("lvs_server_weight", "The real server's weight in the active director's kernel.")
+	checkDuration = describeServer("lvs_server_check_duration_seconds", "Duration of this director's last attempt of the health check.", "check")
+	checkFailures = describeServer("lvs_server_check_failures_total", "This director's failed attempts of the health check.", "check")
 
 	entries = prometheus.NewDesc("lvs_director_ipvs_entries", "IPVS connection entries of the exported ports, in any state.", nil, nil)
 	buckets = prometheus.NewDesc("lvs_director_ipvs_buckets", "The largest size of the IPVS hash table.", nil, nil)
