@@ -53,7 +53,8 @@ var (
 	serverState = describeServer("lvs_server_state",
 		"1 for the real server's state on the active director: Up, Down, Unknown, Draining or Disabled.", "state")
 	serverWeight  = describeServer("lvs_server_weight", "The real server's weight in the active director's kernel.")
-	checkDuration = describeServer("lvs_server_check_duration_seconds", "Duration of this director's last attempt of the health check.", "check")
+	checkDuration = describeServer("lvs_server_check_duration_seconds",
+		"Duration of this director's last attempt of the health check.", "check")
 	checkFailures = describeServer("lvs_server_check_failures_total", "This director's failed attempts of the health check.", "check")
 
 	entries = prometheus.NewDesc("lvs_director_ipvs_entries", "IPVS connection entries of the exported ports, in any state.", nil, nil)
