@@ -113,6 +113,8 @@ func TestClientsOnFloatingServers(t *testing.T) {
 	servers := map[string]*network.Process{}
 	for _, host := range hosts {
 		rigtest.Must(t, network.Sysctl(host, "net.ipv4.conf.all.rp_filter=1"))
+		// The program fails while the host's address is tentative, and only its systemd unit would try again.
+		awaitOutput(t, 10*time.Second, host, "ip -6 address show eth0 tentative", "inet6", false)
 		program := network.BinDir + "/realserver --state-dir=" + network.StateDir(host)
 		rigtest.Sh(t, host, program+" run --once --forward-local-clients --vip "+floatingVIP+","+vip6)
 		t.Cleanup(func() { rigtest.Sh(t, host, program+" stop") })

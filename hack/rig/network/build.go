@@ -36,7 +36,8 @@ const (
 
 // hostDefaults apply to every host.
 var hostDefaults = []string{
-	// Duplicate address detection would make each address unusable for a second.
+	// Duplicate address detection would make each address unusable for a second. The interfaces of
+	// Host.cabling exist before these settings, and so keep it.
 	"net.ipv6.conf.default.accept_dad=0", "net.ipv6.conf.all.accept_dad=0",
 	// IPVS remembers a closed connection for two minutes. At 50 connections a second the default
 	// range would be reused within that time. Lower ports are left to DialFrom.

@@ -5,6 +5,7 @@ package routetable
 import (
 	"errors"
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/vishvananda/netlink"
@@ -39,5 +40,29 @@ func TestLocalClientsIgnoreRoutesOfAdjacentAddresses(t *testing.T) {
 		if err = errors.Join(err, clients.Close()); err != nil || route == nil || route.LinkIndex != ns.Link("eth0").Attrs().Index {
 			t.Errorf("the route to %s is %v, with error %v; want one through eth0", vip, route, err)
 		}
+	}
+}
+
+func TestLocalClientsExplainATentativeAddress(t *testing.T) {
+	ns := netlab.New(t)
+	// With this many probes, the addresses stay tentative for the whole test.
+	ns.SetSysctl("ipv6/conf/default/accept_dad", "1")
+	ns.SetSysctl("ipv6/conf/default/dad_transmits", "200")
+	netlab.NewNetwork(t).Attach(ns, "eth0")
+	own, err := netlink.ParseAddr("2001:db8::2/64")
+	if err == nil {
+		err = ns.Links().AddrAdd(ns.Link("eth0"), own)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	vips := []netip.Addr{netip.MustParseAddr("2001:db8::100")}
+	clients, err := NewLocalClients(netns.Options{NetNS: ns.Path(), StateDir: t.TempDir()}, vips)
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = errors.Join(clients.Prepare(t.Context()), clients.Close())
+	if want := "no usable IPv6 address"; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("Prepare() = %v, want an error with %q", err, want)
 	}
 }

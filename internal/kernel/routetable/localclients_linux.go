@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 
@@ -229,6 +230,10 @@ func (c *LocalClients) prepareRoutes(vip netip.Addr) error {
 	}
 	if route == nil {
 		return errors.New("this host has no route to its network")
+	}
+	// Without a usable IPv6 address, a lookup yields the source ::1, which the kernel rejects as an "invalid argument".
+	if route.Src.Equal(net.IPv6loopback) {
+		return errors.New("this host has no usable IPv6 address; try again when duplicate address detection has succeeded")
 	}
 	return c.ns.Route.RouteReplace(route)
 }
