@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/test/readme"
@@ -29,6 +30,14 @@ var (
 	shellWord = regexp.MustCompile(`'[^']*'|\S+`)
 )
 
+// These headings start a section that does not continue the examples before it.
+const (
+	// racksHeading starts the description of another site, with other BGP peers.
+	racksHeading = "\n## Several racks\n"
+	// trialHeading starts an installation that must not serve ordinary Services, which followTrial checks.
+	trialHeading = "\n## Try it beside MetalLB\n"
+)
+
 // TestGuidesKeepServicesWorking applies the examples of each page in order, on top of the recommended installation.
 func TestGuidesKeepServicesWorking(t *testing.T) {
 	c := newRunningCluster(t)
@@ -41,19 +50,15 @@ func TestGuidesKeepServicesWorking(t *testing.T) {
 	for _, page := range slices.Concat([]string{root + "/README.md"}, top, below) {
 		text, err := os.ReadFile(page)
 		must(t, err)
-		found := examples(string(text))
-		if count += len(found); len(found) == 0 {
-			continue
-		}
-		t.Run(strings.TrimPrefix(page, root+"/"), func(t *testing.T) {
-			address := c.reset(t)
-			for _, match := range found {
-				t.Logf("applying\n%s", match[0])
-				c.applyExample(t, match)
-				c.awaitServices(t, address, "")
+		ordinary, _, _ := strings.Cut(string(text), trialHeading)
+		for part := range strings.SplitSeq(ordinary, racksHeading) {
+			found := examples(part)
+			if count += len(found); len(found) > 0 {
+				t.Run(strings.TrimPrefix(page, root+"/"), func(t *testing.T) { c.follow(t, found) })
 			}
-		})
+		}
 	}
+	t.Run("trial beside MetalLB", c.followTrial)
 	if count < 20 {
 		t.Errorf("found only %d examples", count)
 	}
@@ -67,6 +72,48 @@ func TestGuidesKeepServicesWorking(t *testing.T) {
 			c.applyExample(t, examples(page)[0])
 			c.awaitServices(t, address, want)
 		})
+	}
+}
+
+// follow applies examples in order, and requires all Services to work after each.
+func (c runningCluster) follow(t *testing.T, examples [][]string) {
+	t.Helper()
+	address := c.reset(t)
+	for _, match := range examples {
+		t.Logf("applying\n%s", match[0])
+		c.applyExample(t, match)
+		c.awaitServices(t, address, "")
+	}
+}
+
+// followTrial requires that the trial's Service gets an address, and that a Service without a class is left to MetalLB.
+func (c runningCluster) followTrial(t *testing.T) {
+	page, err := os.ReadFile(root + "/docs/guides/from-metallb.md")
+	must(t, err)
+	_, trial, found := strings.Cut(string(page), trialHeading)
+	if !found {
+		t.Fatalf("the guide lacks the heading %q", trialHeading)
+	}
+	c.reset(t)
+	c.run(t, "KUBECTL", "delete", "service", existingService)
+	foreign := c.addService(t, metav1.ObjectMeta{Name: "of-metallb"})
+	for _, match := range examples(trial) {
+		c.applyExample(t, match)
+	}
+	defer c.startManager(t)()
+	eventually(t, func() error {
+		announced := c.announce(t)
+		var own corev1.Service
+		must(t, c.Client.Get(t.Context(), client.ObjectKey{Namespace: metav1.NamespaceDefault, Name: "hello-trial"}, &own))
+		if ingress := own.Status.LoadBalancer.Ingress; len(ingress) == 0 || !announced[ingress[0].IP] {
+			return fmt.Errorf("no address of the trial's Service is announced: %+v", own.Status)
+		}
+		return nil
+	})
+	created := foreign.ResourceVersion
+	must(t, c.Client.Get(t.Context(), client.ObjectKeyFromObject(foreign), foreign))
+	if foreign.ResourceVersion != created {
+		t.Errorf("the manager changed a Service without a class: %+v", foreign)
 	}
 }
 
