@@ -61,3 +61,29 @@ func TestConnectionsTrackedCondition(t *testing.T) {
 		}
 	}
 }
+
+func TestLostAnswersAreForgottenWithTheLastVirtualServer(t *testing.T) {
+	vs := selectorServer("web", "web", "192.0.2.1")
+	f, _ := routedFixtureWith(t, vs, pod("web", "web"))
+	kernel := &fakeConnections{}
+	f.controller.Forwarder.Connections = kernel
+	reportsLoss := func() bool {
+		f.reconcileAfter(time.Minute)
+		return meta.IsStatusConditionFalse(f.node().Status.Conditions, v1alpha1.ConditionConnectionsTracked)
+	}
+	reportsLoss()
+	kernel.forwarded = 100
+	reportsLoss()
+	if !reportsLoss() {
+		t.Fatal("100 unanswered connections are not reported")
+	}
+	f.delete(vs)
+	kernel.forwarded = 0
+	// The pod keeps its rules while it drains.
+	f.reconcileAfter(time.Minute)
+	f.reconcileAfter(time.Hour)
+	f.create(selectorServer("web", "web", "192.0.2.1"))
+	if reportsLoss() {
+		t.Error("the node reports lost answers for a new VirtualServer without connections")
+	}
+}

@@ -216,7 +216,7 @@ func (f *Forwarder) monitor(ctx context.Context, hop netstate.LastHop, outgoing 
 		f.monitors.conntrack.poll(ctx, f.Connections, f.Now())
 	} else {
 		// Without services, no reply can end an earlier series of unanswered connections. It is forgotten, or the
-		// status would keep reporting it.
+		// status would report it again for the next service.
 		f.monitors.conntrack = conntrackMonitor{}
 	}
 	return wait
