@@ -144,6 +144,8 @@ func TestControlPlaneAddressIsReserved(t *testing.T) {
 	rigtest.Long(t)
 	c := newControlPlane(t)
 	c.PatchPool(t, `{"spec":{"allow":[{"name":"services","services":"Automatic","addresses":["192.168.11.100-192.168.11.101"]}]}}`)
+	stop := keepGuestBusy()
+	defer stop()
 	c.Directors[0].Manager.Start(t)
 	c.Create(t, &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "tenant"},
