@@ -197,7 +197,7 @@ func TestRollbackOfIPv6OnlyDirectors(t *testing.T) {
 // A standby loses its IPv4 address, restarts, reboots without it, becomes active, and gets it back.
 func TestSyncStaysWithIPv4(t *testing.T) {
 	rigtest.Long(t)
-	p := pool{rigtest.New(t, quickSync)}
+	p := pool{rigtest.New(t, quickSync, shortTimeouts)}
 	first := p.AddDirector(t)
 	p.Serve(t, rigtest.Web("web", webVIP6))
 	second := p.AddDirector(t)
@@ -229,7 +229,9 @@ func TestSyncStaysWithIPv4(t *testing.T) {
 	first.Director.Start(t)
 	synced(first, v1alpha1.ReasonPeerNotSyncing, second.Name)
 
+	// The second director became active without a transfer, so it may lack idle connections until the TCP timeout has passed.
 	address("add")
+	synced(second, v1alpha1.ReasonWarmedUp, "became active before their transfer")
 	p.awaitSynced(t)
 	awaitSyncGroup(t, first, syncGroup4)
 	awaitSyncGroup(t, second, syncGroup4)

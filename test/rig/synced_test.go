@@ -19,11 +19,14 @@ import (
 
 const shortTCPTimeout = 90
 
+// shortTimeouts shortens the time after which a director without a transfer reports Synced.
+func shortTimeouts(spec *v1alpha1.DirectorPoolSpec) {
+	spec.IPVS.TCPTimeout, spec.IPVS.TCPFinTimeout, spec.IPVS.UDPTimeout = seconds(shortTCPTimeout), seconds(10), seconds(10)
+}
+
 func newPairWithShortTimeouts(t *testing.T) pool {
 	t.Helper()
-	p := pool{rigtest.New(t, quickSync, func(spec *v1alpha1.DirectorPoolSpec) {
-		spec.IPVS.TCPTimeout, spec.IPVS.TCPFinTimeout, spec.IPVS.UDPTimeout = seconds(shortTCPTimeout), seconds(10), seconds(10)
-	})}
+	p := pool{rigtest.New(t, quickSync, shortTimeouts)}
 	p.AddDirector(t)
 	p.AddDirector(t)
 	p.Serve(t, rigtest.Web("web", webVIP, func(spec *v1alpha1.VirtualServerSpec) { spec.HealthChecks = nil }))
