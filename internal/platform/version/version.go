@@ -9,7 +9,7 @@ import (
 )
 
 // Source is the version of this source tree. The chart and the changelog have the same one.
-const Source = "0.9.0"
+const Source = "0.10.0"
 
 // release is set by the linker in a release build.
 var release string
@@ -17,8 +17,8 @@ var release string
 // pseudoVersion captures the commit of a module version that the go command has derived from one.
 var pseudoVersion = regexp.MustCompile(`\d{14}-([0-9a-f]{12})$`)
 
-// Get returns the release, such as "v0.4.0", also after go install of that version. Other builds return
-// Source with the commit that the go command recorded, such as "v0.4.0+1a2b3c4", or else with "+dev".
+// Get returns the release, such as "v1.2.0", also after go install of that version. Other builds return
+// Source with the commit that the go command recorded, such as "v1.2.0+1a2b3c4", or else with "+dev".
 func Get() string {
 	if release != "" {
 		return release
