@@ -47,12 +47,8 @@ FUZZTIME ?= 10s
 SITE_BASE ?= /lvs-operator/
 SITE_REPOSITORY = $(or $(SOURCE_URL),https://github.com/lvs-operator/lvs-operator)
 
-# The oldest version whose directors can share a pool with the current ones.
-FROM ?= 00d803c
-# The oldest version that supports Services of type LoadBalancer.
-SERVICES_FROM ?= 0305ef6
-# The last released version, to which a rollback returns.
-ROLLBACK_TO ?= 549e6c6f
+# The commit of the last release, 0.9.0. Tests upgrade from it and roll back to it.
+RELEASED = fe7c35fd
 
 E2E = $(GO) test -tags e2e -count=1 -parallel 3
 # Parts can run at the same time, each in a lab with a name of its own.
@@ -76,9 +72,8 @@ lifecycle = cd test/robustness/lifecycle && $(RIG) -timeout 0 -v -run '^$(1)$$' 
   -compare=$(or $(COMPARE),true) $(if $(FLOW_CACHE),-flow-cache) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 # checkout COMMIT clones a commit of this repository as out/baseline.
 checkout = rm -rf out/baseline && git clone -qn . out/baseline && git -C out/baseline checkout -q $(1)
-# build_release VERSION,COMMIT builds an older release for the rig tests that need that very version.
-build_release = rm -rf out/$(1) && mkdir -p out/$(1) && git archive $(2) | tar -x -C out/$(1) && \
-  $(GO) -C out/$(1) build -buildvcs=false -o ../previous/bin/$(1)/ ./cmd/director ./cmd/realserver
+# export_released DIR replaces a directory with the source of the last release.
+export_released = rm -rf $(1) && mkdir -p $(1) && git archive $(RELEASED) | tar -x -C $(1)
 # The parts of e2e-all. The part rig needs no cluster. Each of the others runs on a cluster of its
 # own, and selects groups of TestE2E. The part rest has all remaining groups.
 PARTS         := rig network pods routed services egress kube-proxy rest update tutorials kubeadm cilium calico
@@ -236,14 +231,10 @@ test-rig-all: rig-releases ## Run all scenarios of the rig in virtual time, exce
 	$(GO) build -buildvcs=false -o $(OUT)/rigall ./hack/rigall
 	exec $(OUT)/rigall -run '$(RUN)' $(if $(FOR),-for $(FOR)) $(if $(GUESTS),-guests $(GUESTS)) $(if $(SILENCE),-silence $(SILENCE)) \
 	  $(if $(RESULTS),-results '$(RESULTS)') -- -previous $(abspath out/previous/bin) $(if $(FLOW_CACHE),-flow-cache) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
-# The earlier releases that some scenarios run.
+# Some scenarios run the programs of the last release.
 rig-releases:
-	rm -rf out/previous && mkdir -p out/previous && git archive $(ROLLBACK_TO) | tar -x -C out/previous
-	$(GO) -C out/previous build -buildvcs=false -o bin/ ./cmd/director ./cmd/realserver
-	$(call build_release,0.3.0,2726f18)
-	$(call build_release,0.6.0,130f3478)
-	$(call build_release,0.7.0,d43b9584)
-	$(call build_release,0.8.0,549e6c6f)
+	$(call export_released,out/previous)
+	$(GO) -C out/previous build -buildvcs=false -o bin/ ./cmd/director ./cmd/manager ./cmd/realserver
 
 .PHONY: test-rig-ci test-rig-ci-1 test-rig-ci-2
 test-rig-ci: ## Run one scenario of test-rig-virtual for each main feature. test/rig/ci.txt lists them.
@@ -341,13 +332,10 @@ e2e-cilium:
 e2e-calico:
 	$(E2E) -tags e2e,plugins $(call lab_timeout,60) -v -run TestCalico ./test/e2e -args $(PLUGIN_FLAGS) -calico '$(abspath $(CALICO))'
 e2e-rollback:
-	rm -rf out/from && mkdir -p out/from && git archive $(ROLLBACK_TO) | tar -x -C out/from
+	$(call export_released,out/from)
 	$(E2E) -tags e2e,rollback $(call lab_timeout,60) -v -run 'TestRollback/$(filter lone pair,$(RUN))' ./test/e2e -args $(LAB_FLAGS) -from out/from
-e2e-update: e2e-rollback ## Upgrade from earlier versions (FROM) and roll back (ROLLBACK_TO), under load.
-	rm -rf out/from && mkdir -p out/from && git archive $(FROM) | tar -x -C out/from
+e2e-update: e2e-rollback ## Upgrade from the last release and roll back to it, under load.
 	$(E2E) $(call lab_timeout,60) -run 'TestE2E/^update$$' ./test/e2e -args $(LAB_FLAGS) -from out/from
-	rm -rf out/from && mkdir -p out/from && git archive $(SERVICES_FROM) | tar -x -C out/from
-	$(E2E) $(call lab_timeout,30) -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -from out/from
 
 .PHONY: test-release
 test-release: ## Install the files of make release VERSION=... as a user would, also on a cluster, and compare a second build.
@@ -379,7 +367,7 @@ bench-transfer: ## Measure the transfer of connections to a director that return
 	LVS_KERNEL=new $(RIG) -timeout $(VIRTUAL_TIMEOUT) -v -run TestTransferCost ./test/rig -args -all -virtual-time -transfer-entries 500000
 
 .PHONY: bench-takeover-native
-bench-takeover-native: BASELINE ?= $(if $(findstring Versions,$(RUN)),$(ROLLBACK_TO))
+bench-takeover-native: BASELINE ?= $(if $(findstring Versions,$(RUN)),$(RELEASED))
 bench-takeover-native: ## Time takeovers beside keepalived's, without emulation (45 minutes). CUTS=20 shortens that. RUN=Defaults, Settings, Conditions, ManyVIPs or False selects a table; Versions compares with BASELINE, or else the last release.
 	@$(CHECKOUT_BASELINE)
 	@$(NATIVE) -run 'TestBenchTakeover($(RUN))' $(NATIVE_BENCH) $(BASELINE_FLAG) $(if $(CUTS),-cuts $(CUTS))

@@ -13,7 +13,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/name"
@@ -83,7 +82,7 @@ func NewOf(ctx context.Context, product string, lab *cluster.Lab, progress io.Wr
 	if d.kubectl, err = tools.Asset(ctx, "kubectl"); err != nil {
 		return nil, err
 	}
-	programs, err := assemble.Programs(ctx, assemble.Source{Dir: root, Packages: packagesIn(root), Architecture: runtime.GOARCH, KeepPaths: true})
+	programs, err := assemble.Programs(ctx, assemble.Source{Dir: root, Packages: assemble.Packages(), Architecture: runtime.GOARCH, KeepPaths: true})
 	if err != nil {
 		return nil, err
 	}
@@ -92,11 +91,7 @@ func NewOf(ctx context.Context, product string, lab *cluster.Lab, progress io.Wr
 		return nil, fmt.Errorf("creating the output directory: %w", err)
 	}
 	d.realserver = filepath.Join(out, "bin", "realserver")
-	realserver, combined := programs[assemble.Program]
-	if !combined {
-		realserver = programs["/realserver"]
-	}
-	if err := replace(d.realserver, realserver); err != nil {
+	if err := replace(d.realserver, programs[assemble.Program]); err != nil {
 		return nil, err
 	}
 	if programs, err = lab.Placeholders(ctx, programs); err != nil {
@@ -114,19 +109,6 @@ func NewOf(ctx context.Context, product string, lab *cluster.Lab, progress io.Wr
 		return nil, err
 	}
 	return d, lab.Load(ctx, archive)
-}
-
-// packagesIn returns the image's packages in a source tree. Up to 0.8.0, each command was a program
-// of its own, and the earliest versions lack some.
-func packagesIn(root string) []string {
-	missing := func(pkg string) bool {
-		_, err := os.Stat(filepath.Join(root, pkg))
-		return err != nil
-	}
-	if !slices.ContainsFunc(assemble.Packages(), missing) {
-		return assemble.Packages()
-	}
-	return slices.DeleteFunc([]string{"./cmd/director", "./cmd/realserver", "./cmd/manager"}, missing)
 }
 
 // forEmulation disables Go's preemption signals and reduces garbage collection in an image. Both

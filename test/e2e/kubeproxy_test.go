@@ -36,10 +36,6 @@ func TestKubeProxy(t *testing.T) {
 	s := newSuite(t, nodes, serviceRange)
 	s.labelDirector2(t, new("true"))
 	s.awaitPair(t)
-	if *from != "" {
-		s.runScenarios(t, []scenario{{"an upgrade moves a Service in the host network to DNAT", upgradesHostNetworkService, quick}}, s.dumpNodes)
-		return
-	}
 	c := newComparison(t, s)
 	steps := []struct {
 		name string

@@ -24,11 +24,11 @@ const (
 	rollbackRate = 5
 )
 
-// TestRollback upgrades from the version of -from and returns to it, as docs/upgrade.md describes. No
+// TestRollback upgrades from the release of -from and returns to it, as docs/upgrade.md describes. No
 // request may fail, and the same connections must stay open throughout.
 func TestRollback(t *testing.T) {
 	if *from == "" {
-		t.Fatal("-from must name the source tree of an earlier version")
+		t.Fatal("-from must name the source tree of the last release")
 	}
 	t.Run("lone", func(t *testing.T) { upgradeAndRollBack(t, 1) })
 	t.Run("pair", func(t *testing.T) { upgradeAndRollBack(t, 2) })
@@ -51,23 +51,23 @@ func upgradeAndRollBack(t *testing.T, directors int) {
 	mail := s.newEgressSite(t, "web")
 	callers := mail.callFromVIP(t, director1, worker)
 	wantOpen := s.holdAll(t, cluster.Far, addresses...)
-	earlier := s.awaitImage(t, func(string) bool { return true })
+	released := s.awaitImage(t, func(string) bool { return true })
 
 	s.wantNoFailure(t, "upgrade", addresses, func() {
 		noError(t, next.Install(t.Context(), append(withCache(values), "crds.enabled=true")...))
-		s.awaitImage(t, func(image string) bool { return image != earlier })
+		s.awaitImage(t, func(image string) bool { return image != released })
 	})
 	wantOpen()
 	callers = append(callers, mail.callFromVIP(t, director1, worker)...)
 	wantEchoes(t, callers)
 	s.wantNoFailure(t, "rollback", addresses, func() {
 		noError(t, next.Helm(t.Context(), "rollback", deploy.Release, "--namespace", deploy.Namespace))
-		s.awaitImage(t, func(image string) bool { return image == earlier })
+		s.awaitImage(t, func(image string) bool { return image == released })
 	})
 	wantOpen()
 	wantEchoes(t, append(callers, mail.callFromVIP(t, worker)...))
 
-	// The earlier version must also be able to add VIPs, and to remove those that this one has changed.
+	// The release must also be able to add VIPs, and to remove those that this version has changed.
 	added := loadBalancer("added", 80, intstr.FromInt32(cniPort), map[string]string{"kind": "web"})
 	s.mustCreate(t, added)
 	s.awaitAnswers(t, outsideClient(cluster.Far), map[string]string{httpAddress(s.awaitAddress(t, added)): "web-"})

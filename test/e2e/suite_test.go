@@ -52,7 +52,7 @@ var (
 	keep     = flag.Bool("keep", false, "reuse the lab if it is running, and leave it running")
 	rounds   = flag.Int("rounds", 1, "number of times to run the scenarios")
 	product  = flag.String("product", "", "test the product of this source tree instead; a relative path starts at the repository root")
-	from     = flag.String("from", "", "source tree of an earlier version to install first and upgrade under load")
+	from     = flag.String("from", "", "source tree of the last release, to install first and upgrade under load")
 	all      = flag.Bool("all", false, "also run the long scenarios, as make e2e-all does")
 	slowdown = flag.Int("slowdown", 1, "make the clocks of emulated nodes this many times slower, for a host that cannot keep up with them")
 	// Pods on director nodes are always routed. The worker's default is macvlan because bridged

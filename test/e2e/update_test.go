@@ -14,8 +14,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
 )
 
-// updates upgrades from an earlier version under load, as the manual describes. Directors of both
-// versions share the pool meanwhile. The VirtualServers are created under the earlier CRDs.
+// updates upgrades from the last release under load, as the manual describes. Directors of both
+// versions share the pool meanwhile. The VirtualServers are created under the released CRDs.
 func updates(t *testing.T, s *suite) {
 	s.labelDirector2(t, new("true"))
 	t.Cleanup(func() { s.labelDirector2(t, nil) })
