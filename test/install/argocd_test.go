@@ -76,23 +76,12 @@ func (s argoSite) addField(t *testing.T, name string) {
 	must(t, os.WriteFile(file, []byte(changed), 0o600))
 }
 
-// The Application of 0.5.0's guide uses server-side apply, applies the CRDs itself, and has the uninstall hook.
 func TestGitOpsArgoCDWithServerSideApply(t *testing.T) {
 	t.Parallel()
-	const released = "spec: {source: {helm: {skipCrds: null, valuesObject: null}}}"
 	s := newArgoSite(t)
 	s.commit(t, argoValues+firstImage)
-	app := s.create(t, serverSide, released)
+	app := s.create(t, serverSide)
 	s.await(t, app, syncedAndReady)
-	wantVIPsKept := s.watchVIPs(t)
-	s.wantWarnings(t, "uninstall.hook", "skipCrds")
-
-	t.Log("the guide's Application recovers from the hook, and prunes no CRD")
-	s.delete(t, app)
-	s.wantWarnings(t, "uninstall.hook", "lvs-operator.io/removal-")
-	app = s.create(t, serverSide)
-	s.await(t, app, syncedAndReady)
-	wantVIPsKept()
 	s.wantWarnings(t)
 
 	t.Log("health follows Ready")

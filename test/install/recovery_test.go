@@ -30,8 +30,9 @@ func codeBlock(t *testing.T, guide, info string) string {
 
 func TestForgottenValuesKeepThePool(t *testing.T) {
 	c := newCluster(t)
-	c.install(t, "--set", "services.extraClasses={old},services.internalClients=Auto,services.forwardingMethod=ClusterProxy,pool.election.groups=2",
-		"--set", "services.excludedStandby=true")
+	// The chart of 0.9.0 passes Auto as an argument of its own, which extraArgs reproduces.
+	c.install(t, "--set", "services.extraClasses={old},services.forwardingMethod=ClusterProxy,pool.election.groups=2",
+		"--set", "services.excludedStandby=true,manager.extraArgs={--internal-clients,Auto}")
 	c.apply(t, userOfPool)
 	before := c.pool(t)
 	forgetful := upgradeCommand("--values", saved(t, "image: {tag: 0123456}\nskipCRDCheck: true"))
@@ -53,9 +54,8 @@ func TestForgottenValuesKeepThePool(t *testing.T) {
 		if !strings.Contains(flags, "--excluded-standby") {
 			t.Errorf("a manager with %s would release the standby", flags)
 		}
-		// The chart of 0.6.0 would pass a single argument on to its own manager.
-		if !strings.Contains(flags, `"--internal-clients","Auto"`) {
-			t.Errorf("got %s, want --internal-clients and Auto as two arguments", flags)
+		if strings.Count(flags, "--internal-clients") != 1 || !strings.Contains(flags, "--internal-clients=Auto") {
+			t.Errorf("got %s, want --internal-clients=Auto once", flags)
 		}
 	}
 	wantNoPool := func(after string) {

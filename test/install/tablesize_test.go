@@ -24,9 +24,8 @@ func TestConnectionTableBitsAddOnlyAnInitContainer(t *testing.T) {
 	want := plain.DeepCopy()
 	want.InitContainers = []corev1.Container{{
 		Name: "size-table", Image: director.Image, ImagePullPolicy: director.ImagePullPolicy, Resources: director.Resources,
-		Command: []string{"/director", "size-table"},
-		// With any other order, an older image would keep the director from starting.
-		Args:            []string{"--version", "--bits=20", "--modprobe-dir=/host/run/modprobe.d"},
+		Command:         []string{"/director", "size-table"},
+		Args:            []string{"--bits=20", "--modprobe-dir=/host/run/modprobe.d"},
 		SecurityContext: director.SecurityContext.DeepCopy(),
 		VolumeMounts:    []corev1.VolumeMount{{Name: "modprobe", MountPath: "/host/run/modprobe.d"}},
 	}}

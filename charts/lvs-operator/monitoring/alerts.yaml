@@ -66,8 +66,7 @@ groups:
       summary: 'Prometheus cannot scrape {{ $labels.instance }}.'
       runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvscomponentdown
   - alert: LVSNoStandby
-    # Directors up to version 0.6.0 export only the last metric.
-    expr: (lvs_director_standbys == 0 and on (instance) lvs_director_active == 1) or lvs_director_kernel_answers == 1
+    expr: lvs_director_standbys == 0 and on (instance) lvs_director_active == 1
     for: 10m
     labels: {severity: warning}
     annotations:

@@ -69,10 +69,7 @@ This must match the manager's own rule in controllers/directornodes.
 {{- toJson $written -}}
 {{- end }}
 
-{{/*
-The manager's values, as YAML. helm upgrade --reuse-values ignores this chart's values.yaml,
-and earlier releases have no such values, so the defaults are repeated here.
-*/}}
+{{/* The manager's values, as YAML. Helm removes a value that is set to null, which then gets its default from here. */}}
 {{- define "lvs-operator.managerValues" -}}
 {{- $values := include "lvs-operator.managerDefaults" . | fromYaml -}}
 {{- range $key, $value := .Values.manager }}{{ $_ := set $values $key $value }}{{ end -}}
@@ -178,7 +175,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- with .Values.pool.interface }}{{ if kindIs "map" . }}{{ get . "name" }}{{ else }}{{ . }}{{ end }}{{ end -}}
 {{- end }}
 
-{{/* monitoring.maxSeries as an integer. Earlier releases have no such value. */}}
+{{/* monitoring.maxSeries as an integer. Null selects the default. */}}
 {{- define "lvs-operator.maxSeries" -}}
 {{- dig "maxSeries" 20000 (.Values.monitoring | default dict) | int64 -}}
 {{- end }}

@@ -1,6 +1,6 @@
 {{/* Helpers that keep VIPs through a change that is not an uninstallation. */}}
 
-{{/* Non-empty if the release has the uninstall hook. Earlier releases have no such value. */}}
+{{/* Non-empty if the release has the uninstall hook. Null selects the default. */}}
 {{- define "lvs-operator.hasUninstallHook" -}}
 {{- if ne (toString .Values.uninstall.hook) "false" }}yes{{ end -}}
 {{- end }}
@@ -54,18 +54,17 @@ The release's DirectorPool as JSON, if it is in use and all values that would cr
 {{- if include "lvs-operator.keptPool" . | fromJson -}}
 {{- with lookup "apps/v1" "Deployment" .Release.Namespace (include "lvs-operator.manager" .) -}}
 {{- $flags := list -}}
-{{- $auto := false -}}
 {{- $previous := "" -}}
 {{- range (first .spec.template.spec.containers).args -}}
-{{- /* Auto is an argument of its own; see manager.yaml. The last occurrence of the flag applies. */ -}}
-{{- if or (eq $previous "--internal-clients") (hasPrefix "--internal-clients=" .) }}{{ $auto = eq . "Auto" }}{{ end -}}
+{{- /* The chart of 0.9.0 passes Auto as an argument of its own. */ -}}
+{{- $flag := eq $previous "--internal-clients" | ternary (printf "%s=%s" $previous .) . -}}
 {{- $previous = . -}}
-{{- if regexMatch "^--((read-annotations|internal-clients|services-forwarding-method|extra-classes)=|services-without-class|excluded-standby)" . -}}
-{{- $flags = append $flags . -}}
+{{- if regexMatch "^--((read-annotations|internal-clients|services-forwarding-method|extra-classes)=|services-without-class|excluded-standby)" $flag -}}
+{{- /* The last occurrence of a flag applies. */ -}}
+{{- $flags = append (without $flags $flag) $flag -}}
 {{- end -}}
 {{- end -}}
-{{- if $auto }}{{ $flags = concat $flags (list "--internal-clients" "Auto") }}{{ end -}}
-{{- with uniq $flags }}{{ toYaml . }}{{ end -}}
+{{- with $flags }}{{ toYaml . }}{{ end -}}
 {{- end -}}
 {{- end -}}
 {{- end }}

@@ -1,4 +1,4 @@
-{{/* Parts of pod templates. helm upgrade --reuse-values may lack any value that they read. */}}
+{{/* Parts of pod templates. A value that is set to null is missing here. */}}
 
 {{/* The additional labels of a pod template, for (list ROOT POD_LABELS). Pod labels take precedence over commonLabels. */}}
 {{- define "lvs-operator.podLabels" -}}
@@ -37,7 +37,7 @@ rejects that, and a later patch that removes one entry removes both.
 {{- with last . }}{{ toYaml . | nindent 8 }}{{ end -}}
 {{- end }}
 
-{{/* The flag for logFormat, on a line of its own in a container's args. The default has none, because earlier images reject it. */}}
+{{/* The flag for logFormat, on a line of its own in a container's args. The default needs none. */}}
 {{- define "lvs-operator.logFormatFlag" -}}
 {{- if eq (toString .Values.logFormat) "json" }}
         - --log-format=json

@@ -3,7 +3,7 @@
 {{/* The values of the installed components, by their keys, as JSON. */}}
 {{- define "lvs-operator.components" -}}
 {{- $components := dict "director" .Values.director -}}
-{{- if (.Values.realServer).enabled }}{{ $_ := set $components "realServer" .Values.realServer }}{{ end -}}
+{{- if .Values.realServer.enabled }}{{ $_ := set $components "realServer" .Values.realServer }}{{ end -}}
 {{- if include "lvs-operator.hasManager" . -}}
 {{- $_ := set $components "manager" (include "lvs-operator.managerValues" . | fromYaml) -}}
 {{- end -}}
@@ -12,7 +12,7 @@
 
 {{/* Pods on separate nodes can share a port, so an installation is refused only if the pods must share a node. */}}
 {{- define "lvs-operator.portProblems" -}}
-{{- $agentsEverywhere := empty (omit ((.Values.realServer).nodeSelector | default dict) "kubernetes.io/os") -}}
+{{- $agentsEverywhere := empty (omit (.Values.realServer.nodeSelector | default dict) "kubernetes.io/os") -}}
 {{- $ports := list (dict "component" "director" "value" "pool.gossip.port" "number" ((.Values.pool.gossip).port | default 7956)) -}}
 {{- range $key, $values := include "lvs-operator.components" . | fromJson -}}
 {{- range $name, $number := pick $values "metricsPort" "healthPort" -}}

@@ -4,7 +4,7 @@
 {{- if not (regexMatch "^(([0-9]{1,3}[.]){3}[0-9]{1,3}|[0-9a-f]*(:[0-9a-f]*){2,7})$" $address) }}
 {{- fail (printf "controlPlane.address %q must be one IP address, without a port or a prefix length" .address) }}
 {{- end }}
-{{- if not ($.Values.realServer).enabled }}
+{{- if not $.Values.realServer.enabled }}
 {{- fail "controlPlane.address requires realServer.enabled, because the agents deliver the connections" }}
 {{- end }}
 apiVersion: lvs-operator.io/v1alpha1

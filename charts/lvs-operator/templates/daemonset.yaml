@@ -64,14 +64,13 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       {{- with .Values.director.connectionTableBits }}
-      # It exits with 0 even if it cannot write. With --version first, so does an image that lacks the command.
+      # It exits with 0 even if it cannot write.
       initContainers:
       - name: size-table
         image: {{ include "lvs-operator.image" $ | quote }}
         imagePullPolicy: {{ $.Values.image.pullPolicy }}
         command: [/director, size-table]
         args:
-        - --version
         - --bits={{ int . }}
         - --modprobe-dir=/host/run/modprobe.d
         resources:

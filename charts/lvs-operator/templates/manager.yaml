@@ -111,12 +111,8 @@ spec:
         - {{ toJson . | printf "--director-affinity=%s" | toJson }}
         {{- end }}
         {{- end }}
-        {{- if eq (toString .Values.services.internalClients) "ClusterProxy" }}
-        - --internal-clients=ClusterProxy
-        {{- else if eq (toString .Values.services.internalClients) "Auto" }}
-        {{- /* Two arguments, because the chart of 0.6.0 would keep "--internal-clients=Auto" for a manager that rejects it. */}}
-        - --internal-clients
-        - Auto
+        {{- if has .Values.services.internalClients (list "ClusterProxy" "Auto") }}
+        - --internal-clients={{ .Values.services.internalClients }}
         {{- end }}
         {{- with .Values.services.forwardingMethod }}
         - --services-forwarding-method={{ . }}

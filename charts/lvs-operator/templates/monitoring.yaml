@@ -1,4 +1,3 @@
-{{- /* helm upgrade --reuse-values from an earlier release has no monitoring values. */ -}}
 {{- $monitoring := .Values.monitoring | default dict -}}
 {{- $name := printf "%smonitoring" (include "lvs-operator.director" . | trimSuffix "director") -}}
 {{- $labels := include "lvs-operator.helmLabels" . | fromYaml -}}

@@ -1,4 +1,4 @@
-{{- if and (.Values.flowCache).enabled (not (.Values.realServer).enabled) }}
+{{- if and (.Values.flowCache).enabled (not .Values.realServer.enabled) }}
 {{- fail "flowCache.enabled requires realServer.enabled, because the agents run the cache" }}
 {{- end }}
 {{- with .Values.realServer }}

@@ -153,7 +153,6 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.namespace
-        {{- /* This is not a flag, because an older image would refuse one. */}}
         - name: UNINSTALL_JOB
           valueFrom:
             fieldRef:

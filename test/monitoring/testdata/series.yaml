@@ -92,16 +92,6 @@ faults:
     'lvs_metrics_omitted_ports{instance="a"}': '3x20'
 # Each case also replaces or adds series. It must fire exactly one instance of the alert in "fires", or none.
 cases:
-  a lone director whose kernel answers:
-    fires: LVSNoStandby
-    series:
-      'lvs_director_standbys{instance="a"}': '0x20'
-      'lvs_director_kernel_answers{instance="a"}': '1x20'
-  a lone director of version 0.6.0:
-    fires: LVSNoStandby
-    series:
-      'lvs_director_standbys{instance="a"}': '_'
-      'lvs_director_kernel_answers{instance="a"}': '1x20'
   a lone director with two groups:
     fires: LVSNoStandby
     series:
@@ -120,7 +110,7 @@ cases:
     series:
       'lvs_director_sync_expected_entries{instance="a",pool="default",group="0"}': '99x20'
       'lvs_director_sync_entries{instance="b",pool="default",group="0"}': '0x20'
-  a standby that does not report entries, because of its version or because sync is off:
+  a standby that does not report entries, because sync is off:
     series:
       'lvs_director_sync_entries{instance="b",pool="default",group="0"}': '_'
   a standby that lacks idle connections until they expire:
