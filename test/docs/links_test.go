@@ -51,8 +51,7 @@ func TestLinkLabelsAreDefined(t *testing.T) {
 
 func TestIndexListsEveryPage(t *testing.T) {
 	const index = "docs/README.md"
-	// changing-values.md only forwards the readers of released charts to another page.
-	listed := []string{index, "docs/reference/changing-values.md"}
+	listed := []string{index}
 	for _, link := range links(read(t, index)) {
 		listed = append(listed, filepath.Join("docs", link))
 	}
