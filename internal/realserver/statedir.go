@@ -13,7 +13,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/atomicfile"
 )
 
 // ErrRunning means that another process holds the host's lock.
@@ -30,8 +32,8 @@ type Lock struct {
 
 // Lock retries, because LockHolder briefly takes the lock.
 const (
-	lockAttempts   = 10
-	lockRetryDelay = 20 * time.Millisecond
+	lockTimeout       = 200 * time.Millisecond
+	lockRetryInterval = 20 * time.Millisecond
 )
 
 // Lock acquires the lock, and creates the directory if necessary. If another process holds the
@@ -51,23 +53,23 @@ func (d StateDir) Lock(ctx context.Context) (*Lock, error) {
 }
 
 func lock(ctx context.Context, f *os.File) error {
-	for attempt := 1; ; attempt++ {
+	err := wait.PollUntilContextTimeout(ctx, lockRetryInterval, lockTimeout, true, func(context.Context) (bool, error) {
 		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-		if err == nil {
-			break
+		if errors.Is(err, syscall.EWOULDBLOCK) {
+			return false, nil
 		}
-		if !errors.Is(err, syscall.EWOULDBLOCK) {
-			return err
-		}
-		if attempt == lockAttempts || ctx.Err() != nil {
-			return fmt.Errorf("%w: %s", ErrRunning, holder(f))
-		}
-		wakeup.Sleep(ctx, lockRetryDelay)
+		return true, err
+	})
+	if wait.Interrupted(err) {
+		return fmt.Errorf("%w: %s", ErrRunning, holder(f))
+	}
+	if err != nil {
+		return err
 	}
 	if err := f.Truncate(0); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(f, "process %d\n", os.Getpid())
+	_, err = fmt.Fprintf(f, "process %d\n", os.Getpid())
 	return err
 }
 
@@ -118,10 +120,7 @@ func saveLines[T fmt.Stringer](file string, lines []T) error {
 	for _, line := range lines {
 		fmt.Fprintln(&text, line)
 	}
-	if err := os.WriteFile(file+".new", []byte(text.String()), 0o644); err != nil {
-		return err
-	}
-	return os.Rename(file+".new", file)
+	return atomicfile.Write(file, []byte(text.String()), 0o644)
 }
 
 // VIPs returns the saved VIPs, or none if the host is not configured.

@@ -117,7 +117,8 @@ func Read(file string, into any) error {
 	return nil
 }
 
-// Write replaces a file atomically.
+// Write replaces a file atomically. Unlike package atomicfile, it does not sync: the counters change
+// constantly, and are obsolete after a reboot.
 func Write(file string, content any) error {
 	data, err := json.Marshal(content)
 	if err == nil {

@@ -1,10 +1,10 @@
 package ipvs
 
 import (
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/atomicfile"
 )
 
 // The values of the module parameter conn_tab_bits that all kernels accept. Before Linux 6.5, others select the default.
@@ -21,15 +21,6 @@ const optionsFile = "+lvs-operator.conf"
 // value. dir is a modprobe.d directory. It has no effect on a module that is loaded or built in.
 func WriteTableBits(dir string, bits int) error {
 	text := fmt.Sprintf("# Written by lvs-operator. Any other file overrides it.\noptions ip_vs conn_tab_bits=%d\n", bits)
-	// A truncated option could keep the module from loading. modprobe ignores the draft, because of its suffix.
-	file := filepath.Join(dir, optionsFile)
-	draft := file + ".new"
-	if err := os.WriteFile(draft, []byte(text), 0o644); err != nil {
-		_ = os.Remove(draft) // It may not exist.
-		return err
-	}
-	if err := os.Rename(draft, file); err != nil {
-		return errors.Join(err, os.Remove(draft))
-	}
-	return nil
+	// A truncated option could keep the module from loading. modprobe ignores the temporary file, which does not end in .conf.
+	return atomicfile.Write(filepath.Join(dir, optionsFile), []byte(text), 0o644)
 }
