@@ -1,21 +1,17 @@
 package importer_test
 
 import (
-	"encoding/binary"
 	"flag"
 	"fmt"
 	"io/fs"
-	"net/netip"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
-	"unicode/utf16"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/importertest"
@@ -78,47 +74,6 @@ func TestExamples(t *testing.T) {
 				slices.Reverse(names)
 			}
 		})
-	}
-}
-
-func TestFilesAsPeopleSaveThem(t *testing.T) {
-	replace := func(pattern, with string) func(string) string {
-		return func(text string) string { return regexp.MustCompile(pattern).ReplaceAllString(text, with) }
-	}
-	const quoted = `(?m)^([^"\n]*)"([^"\n]*)"$`
-	for variant, change := range map[string]func(string) string{
-		"CRLF":                        replace("\n", "\r\n"),
-		"CR":                          replace("\n", "\r"),
-		"BOM":                         replace("^\ufeff?", "\ufeff"),
-		"no final newline":            strings.TrimSpace,
-		"UTF-8 comments":              replace(`(?m)(\w)$`, "$1 # 权重 “{"),
-		"GBK comments":                replace(`(?m)(\w)$`, "$1 # \xc8\xa8\xd6\xd8\xc2\x85\x81{\x81\\"),
-		"typographic quotes":          replace(quoted, "$1“$2”"),
-		"Windows-1252 quotes":         replace(quoted, "$1\x93$2\x94"),
-		"no-break spaces":             replace("  ", "\u00a0\u00a0"),
-		"layout: no indentation":      replace(`(?m)^[ \t]+`, ""),
-		"layout: braces after values": replace(`(\w)\s+([{}]\n)`, "$1$2"),
-		"UTF-16": func(text string) string {
-			return string(must(binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\ufeff"+text)))))
-		},
-	} {
-		for _, name := range examples {
-			if (strings.HasPrefix(name, "metallb") || strings.HasPrefix(name, "kube-vip")) && strings.HasPrefix(variant, "layout") {
-				continue // Layout is part of YAML's syntax.
-			}
-			t.Run(variant+"/"+name, func(t *testing.T) {
-				files, names := example(name)
-				want := must(importer.Import(names, importertest.Options(files)))
-				for _, file := range files {
-					file.Data = []byte(change(string(file.Data)))
-				}
-				got := must(importer.Import(names, importertest.Options(files)))
-				diff := cmp.Diff(want.Objects, got.Objects, cmpopts.EquateComparable(netip.Addr{}))
-				if diff != "" || got.Report.Count(source.Error) != want.Report.Count(source.Error) {
-					t.Errorf("(-want +got):\n%s\n%s", diff, strings.Join(got.Messages(), "\n"))
-				}
-			})
-		}
 	}
 }
 

@@ -85,6 +85,7 @@ func Read(file source.File, report source.Report) (*model.Config, error) {
 		if len(words) == 0 || len(r.services) == 0 && slices.Equal(words, []string{"-C"}) {
 			continue
 		}
+		report.CheckEncoding(at, line)
 		if err := r.line(at, words); err != nil {
 			report.Errorf(at, "the line is not imported: %v; use the output of ipvsadm -S -n", err)
 		}
