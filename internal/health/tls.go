@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
@@ -32,8 +31,7 @@ func tlsConfig(check *v1alpha1.TLSCheck, name string) (*tls.Config, error) {
 		return config, nil
 	}
 	config.RootCAs = x509.NewCertPool()
-	// Accept Windows line endings.
-	if !config.RootCAs.AppendCertsFromPEM([]byte(strings.ReplaceAll(check.CABundle, "\r\n", "\n"))) {
+	if !config.RootCAs.AppendCertsFromPEM([]byte(check.CABundle)) {
 		return nil, errors.New("tls.caBundle has no valid certificate")
 	}
 	return config, nil

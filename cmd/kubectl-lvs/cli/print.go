@@ -27,18 +27,15 @@ func printLine(out io.Writer, format string, args ...any) {
 
 // printTable aligns rows as kubectl get does.
 func printTable(out io.Writer, rows [][]string) {
-	var text strings.Builder
-	w := tabwriter.NewWriter(&text, 0, 0, 3, ' ', 0)
+	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	for _, row := range rows {
-		for _, cell := range row {
-			fmt.Fprint(w, printable(cell), "\t")
+		cells := make([]string, len(row))
+		for i, cell := range row {
+			cells[i] = printable(cell)
 		}
-		fmt.Fprintln(w)
+		fmt.Fprintln(w, strings.Join(cells, "\t"))
 	}
-	_ = w.Flush() // A strings.Builder does not fail.
-	for line := range strings.Lines(text.String()) {
-		fmt.Fprintln(out, strings.TrimRight(line, " \n"))
-	}
+	_ = w.Flush() // Like printLine, it ignores a closed output.
 }
 
 func orDash(text string) string { return cmp.Or(text, "-") }

@@ -15,7 +15,6 @@ import (
 
 // ToJSON converts YAML. It leaves JSON as it is, because the YAML parser rejects some of its escapes and tabs.
 func ToJSON(text string) ([]byte, error) {
-	text = strings.TrimPrefix(text, "\ufeff")
 	if json.Valid([]byte(text)) {
 		return []byte(text), nil
 	}

@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/platform/backoff"
+	"k8s.io/apimachinery/pkg/util/wait"
 )
 
 // Message is the body of a request, as JSON.
@@ -174,25 +174,19 @@ func (s *Sender) deliver(ctx context.Context, message Message) {
 	if message.ListAddresses != nil {
 		message.Addresses = message.ListAddresses()
 	}
-	retries := backoff.New(initialBackoff, initialBackoff<<maxAttempts)
-	for attempt := 1; ; attempt++ {
-		endpoint := s.endpoint()
+	var endpoint string
+	var failure error
+	retries := wait.Backoff{Duration: initialBackoff, Factor: 2, Steps: maxAttempts}
+	err := wait.ExponentialBackoffWithContext(ctx, retries, func(ctx context.Context) (done bool, _ error) {
+		endpoint = s.endpoint()
 		if endpoint == "" {
-			return
+			return true, nil
 		}
-		err := s.post(ctx, endpoint, message)
-		if err == nil || ctx.Err() != nil {
-			return
-		}
-		if attempt == maxAttempts {
-			s.logFailure(endpoint, message, err)
-			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(retries.Next()):
-		}
+		failure = s.post(ctx, endpoint, message)
+		return failure == nil, nil
+	})
+	if err != nil && ctx.Err() == nil {
+		s.logFailure(endpoint, message, failure)
 	}
 }
 

@@ -7,7 +7,9 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/tools/pager"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
@@ -18,20 +20,14 @@ const DefaultSize Size = 250
 func Each[T runtime.Object](
 	ctx context.Context, reader client.Reader, kind client.ObjectList, visit func(T) error, options ...client.ListOption,
 ) error {
-	for next := ""; ; {
+	pages := pager.New(func(ctx context.Context, position metav1.ListOptions) (runtime.Object, error) {
 		// A decoder would reuse the memory of the previous page, to which visit may still refer.
 		page := kind.DeepCopyObject().(client.ObjectList)
-		if err := reader.List(ctx, page, append(slices.Clip(options), client.Limit(DefaultSize), client.Continue(next))...); err != nil {
-			return err
-		}
-		if err := meta.EachListItemWithAlloc(page, func(item runtime.Object) error { return visit(item.(T)) }); err != nil {
-			return err
-		}
-		next = page.GetContinue()
-		if next == "" {
-			return nil
-		}
-	}
+		return page, reader.List(ctx, page, append(slices.Clip(options), client.Limit(DefaultSize), client.Continue(position.Continue))...)
+	})
+	// Without a buffer, the pager holds two pages: the one being visited, and the next.
+	pages.PageBufferSize = 0
+	return pages.EachListItemWithAlloc(ctx, metav1.ListOptions{}, func(item runtime.Object) error { return visit(item.(T)) })
 }
 
 // List fills an empty list with the result of trim for each object. The reader must not be a cache.

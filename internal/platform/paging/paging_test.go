@@ -69,8 +69,8 @@ func TestListTrimsEachPage(t *testing.T) {
 	if err := List(t.Context(), s, &pods, s.trim); err != nil {
 		t.Fatal(err)
 	}
-	if len(pods.Items) != podCount || pods.Items[0].Spec.Hostname != "" || s.peak != int(DefaultSize) {
-		t.Errorf("got %d pods with %d untrimmed at once, want %d with %d", len(pods.Items), s.peak, podCount, DefaultSize)
+	if len(pods.Items) != podCount || pods.Items[0].Spec.Hostname != "" || s.peak > 2*int(DefaultSize) {
+		t.Errorf("got %d pods with %d untrimmed at once, want %d with at most %d", len(pods.Items), s.peak, podCount, 2*DefaultSize)
 	}
 }
 
