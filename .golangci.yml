@@ -120,6 +120,7 @@ linters:
             - k8s.io/apimachinery
             - github.com/lvs-operator/lvs-operator/api
             - github.com/lvs-operator/lvs-operator/internal/flowcache$
+            - github.com/lvs-operator/lvs-operator/internal/platform/abbreviate
             - github.com/lvs-operator/lvs-operator/internal/health
             - github.com/lvs-operator/lvs-operator/internal/telemetry
             - github.com/lvs-operator/lvs-operator/internal/netstate

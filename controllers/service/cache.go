@@ -15,6 +15,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
+	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 	"github.com/lvs-operator/lvs-operator/internal/platform/paging"
 )
@@ -64,7 +65,7 @@ func pick(from map[string]string, names ...string) map[string]string {
 	kept := map[string]string{}
 	for _, name := range names {
 		if value, found := from[name]; found {
-			kept[name] = truncate(value, maxNameBytes)
+			kept[name] = abbreviate.Text(value, maxNameBytes)
 		}
 	}
 	return kept
@@ -142,7 +143,7 @@ func trimSlice(slice *discoveryv1.EndpointSlice) {
 		kept := discoveryv1.Endpoint{Addresses: slices.Clone(endpoint.Addresses[:min(1, len(endpoint.Addresses))]), Conditions: endpoint.Conditions, NodeName: endpoint.NodeName}
 		if pod := endpoint.TargetRef; pod != nil && pod.Kind == "Pod" {
 			kept.TargetRef = &corev1.ObjectReference{
-				Kind: "Pod", Namespace: truncate(pod.Namespace, 64), Name: truncate(pod.Name, maxNameBytes), UID: types.UID(truncate(string(pod.UID), 64)),
+				Kind: "Pod", Namespace: abbreviate.Text(pod.Namespace, 64), Name: abbreviate.Text(pod.Name, maxNameBytes), UID: types.UID(abbreviate.Text(string(pod.UID), 64)),
 			}
 		}
 		slice.Endpoints[i] = kept

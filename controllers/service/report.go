@@ -17,18 +17,11 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
+	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 )
 
 // maxMessageBytes is the API's limit for the note of an event. It applies to each problem.
 const maxMessageBytes = 1024
-
-// truncate shortens a text to at most the given number of bytes.
-func truncate(text string, bytes int) string {
-	if len(text) <= bytes {
-		return text
-	}
-	return strings.ToValidUTF8(text[:bytes-3], "") + "..."
-}
 
 // warn emits an event for each problem that is new since the last call for the Service.
 func (c *Controller) warn(view *serviceView, problems []ipam.Problem) {
@@ -45,7 +38,7 @@ func (c *Controller) warn(view *serviceView, problems []ipam.Problem) {
 		hash := maphash.String(problemSeed, string(view.service.UID)+problem.Reason+problem.Message)
 		c.warned[view.name] = append(c.warned[view.name], hash)
 		if !slices.Contains(before, hash) {
-			c.Events.Eventf(view.service, nil, corev1.EventTypeWarning, problem.Reason, "GiveAddress", "%s", truncate(problem.Message, maxMessageBytes))
+			c.Events.Eventf(view.service, nil, corev1.EventTypeWarning, problem.Reason, "GiveAddress", "%s", abbreviate.Text(problem.Message, maxMessageBytes))
 		}
 	}
 }
@@ -100,7 +93,7 @@ func (c *Controller) condition(allocator ipam.Allocator, view *serviceView, prob
 	slices.SortStableFunc(problems, func(a, b ipam.Problem) int { return cmp.Compare(a.Severity, b.Severity) })
 	var messages []string
 	for _, problem := range problems {
-		messages = append(messages, truncate(problem.Message, maxMessageBytes))
+		messages = append(messages, abbreviate.Text(problem.Message, maxMessageBytes))
 		if problem.Family != 0 {
 			families--
 		}
@@ -129,7 +122,7 @@ func (c *Controller) condition(allocator ipam.Allocator, view *serviceView, prob
 	if condition.Message != "" {
 		messages = slices.Insert(messages, 0, condition.Message)
 	}
-	condition.Message = truncate(strings.Join(messages, "; "), 4*maxMessageBytes)
+	condition.Message = abbreviate.Text(strings.Join(messages, "; "), 4*maxMessageBytes)
 	return condition
 }
 

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 )
 
 const (
@@ -62,7 +63,7 @@ func readyCondition(o observation) *metav1.Condition {
 	if worst.Reason == v1alpha1.ReasonServicePortMismatch {
 		worst.Message = unresolvedTargetPort(o) + worst.Message
 	}
-	worst.Message = strings.ToValidUTF8(worst.Message[:min(len(worst.Message), maxMessageBytes)], "")
+	worst.Message = abbreviate.Text(worst.Message, maxMessageBytes)
 	return &worst
 }
 

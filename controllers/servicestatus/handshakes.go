@@ -1,7 +1,6 @@
 package servicestatus
 
 import (
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -9,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 )
 
 // setHandshakesComplete repeats the worst report of the Service's VirtualServers, or removes the condition if
@@ -27,7 +27,7 @@ func setHandshakesComplete(conditions *[]metav1.Condition, o observation, now ti
 	worst.Type = v1alpha1.ConditionServiceHandshakesComplete
 	worst.ObservedGeneration = o.service.Generation
 	worst.LastTransitionTime = metav1.NewTime(now)
-	worst.Message = strings.ToValidUTF8(worst.Message[:min(len(worst.Message), maxMessageBytes)], "")
+	worst.Message = abbreviate.Text(worst.Message, maxMessageBytes)
 	return meta.SetStatusCondition(conditions, worst)
 }
 

@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 )
 
 // Failure describes a problem. Reason is a constant of v1alpha1. The zero value means no failure.
@@ -66,13 +67,7 @@ func seconds(t time.Time) metav1.Time {
 }
 
 // shorten truncates text to limit bytes at a character boundary.
-func shorten(text string, limit int) string {
-	if len(text) <= limit {
-		return text
-	}
-	const mark = "..."
-	return strings.ToValidUTF8(text[:limit-len(mark)], "") + mark
-}
+func shorten(text string, limit int) string { return abbreviate.Text(text, limit) }
 
 // joinLimited joins as many texts as fit in a display field, and appends the number of the rest.
 func joinLimited(texts []string, separator string) string {
@@ -106,10 +101,7 @@ func addressesOf(vs *v1alpha1.VirtualServer) []netip.Addr {
 // firstFew lists the first five texts and counts the rest.
 func firstFew(texts []string) string {
 	const limit = 5
-	if len(texts) <= limit {
-		return strings.Join(texts, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(texts[:limit], ", "), len(texts)-limit)
+	return abbreviate.List(texts, limit)
 }
 
 // texts returns the string forms of the first limit values.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/model"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
+	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 )
 
 // Format selects the part of a Result to print.
@@ -108,15 +109,8 @@ func (r Result) message(d source.Diagnostic, otherPositions []string) string {
 		line += "; to continue anyway, add --accept " + name
 	}
 	if len(otherPositions) > 0 {
-		line += " (also " + abbreviate(otherPositions) + ")"
+		const maxPositions = 5
+		line += " (also " + abbreviate.List(otherPositions, maxPositions) + ")"
 	}
 	return line
-}
-
-func abbreviate(positions []string) string {
-	const maxPositions = 5
-	if len(positions) <= maxPositions {
-		return strings.Join(positions, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(positions[:maxPositions], ", "), len(positions)-maxPositions)
 }

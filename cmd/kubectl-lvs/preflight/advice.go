@@ -1,7 +1,6 @@
 package preflight
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/manual"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
+	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 )
 
 // Advice is the status of a result that shows no fault, such as an item of docs/guides/production.md. It never affects the exit status.
@@ -48,14 +48,7 @@ func Advise(f *Facts, in *Installation) (results []Result) {
 	return results
 }
 
-func summarize(names []string) string { return summarizeUpTo(maxNames, names) }
-
-func summarizeUpTo(limit int, names []string) string {
-	if len(names) > limit {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
-	}
-	return strings.Join(names, ", ")
-}
+func summarize(names []string) string { return abbreviate.List(names, maxNames) }
 
 func when(condition bool, subject string) []string {
 	if !condition {

@@ -13,6 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 	"github.com/lvs-operator/lvs-operator/internal/plan/topology"
+	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 )
 
 // Nodes have no prefix lengths in the API, so the usual ones are assumed until the directors report theirs.
@@ -45,7 +46,7 @@ func (f *Facts) remoteNodes(planned iprange.Ranges) (results []Result) {
 }
 
 func (f *Facts) remoteNodesResult(names []string, network string) Result {
-	result := Result{Name: "node networks", Status: OK, Message: "outside " + network + ": " + summarizeUpTo(maxRemoteNodes, names)}
+	result := Result{Name: "node networks", Status: OK, Message: "outside " + network + ": " + abbreviate.List(names, maxRemoteNodes)}
 	if f.Components.proxiesAllServices() {
 		result.Message += "; kube-proxy reaches them, except for the Services that need the directors' forwarding"
 		return result
