@@ -143,7 +143,8 @@ func trimSlice(slice *discoveryv1.EndpointSlice) {
 		kept := discoveryv1.Endpoint{Addresses: slices.Clone(endpoint.Addresses[:min(1, len(endpoint.Addresses))]), Conditions: endpoint.Conditions, NodeName: endpoint.NodeName}
 		if pod := endpoint.TargetRef; pod != nil && pod.Kind == "Pod" {
 			kept.TargetRef = &corev1.ObjectReference{
-				Kind: "Pod", Namespace: abbreviate.Text(pod.Namespace, 64), Name: abbreviate.Text(pod.Name, maxNameBytes), UID: types.UID(abbreviate.Text(string(pod.UID), 64)),
+				Kind: "Pod", Namespace: abbreviate.Text(pod.Namespace, 64), Name: abbreviate.Text(pod.Name, maxNameBytes),
+				UID: types.UID(abbreviate.Text(string(pod.UID), 64)),
 			}
 		}
 		slice.Endpoints[i] = kept
