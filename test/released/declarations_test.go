@@ -1,4 +1,4 @@
-package main
+package released
 
 import (
 	"fmt"
@@ -6,7 +6,6 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -14,30 +13,48 @@ import (
 	"testing"
 )
 
-// declarations lists the exported constants and the JSON fields of a package, one on each line.
+// declarations lists the exported constants, variables, types and functions of a package, and its JSON fields.
 func declarations(t *testing.T, dir string) (lines []string) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(root, dir, "*.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for _, name := range slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		for node := range ast.Preorder(file) {
 			switch spec := node.(type) {
 			case *ast.ValueSpec:
 				if spec.Names[0].IsExported() && len(spec.Values) == 1 {
-					lines = append(lines, spec.Names[0].Name+" = "+types.ExprString(spec.Values[0]))
+					lines = append(lines, value(spec))
+				}
+			case *ast.FuncDecl:
+				if spec.Name.IsExported() && !strings.HasPrefix(spec.Name.Name, "DeepCopy") {
+					lines = append(lines, function(spec))
 				}
 			case *ast.TypeSpec:
+				if spec.Name.IsExported() {
+					lines = append(lines, "type "+spec.Name.Name)
+				}
 				lines = append(lines, jsonFields(spec)...)
 			}
 		}
 	}
 	return lines
+}
+
+// value includes only the text of a string, because defaults and limits may change.
+func value(spec *ast.ValueSpec) string {
+	if literal, ok := spec.Values[0].(*ast.BasicLit); ok && literal.Kind == token.STRING {
+		return spec.Names[0].Name + " = " + literal.Value
+	}
+	return spec.Names[0].Name
+}
+
+func function(declaration *ast.FuncDecl) string {
+	if declaration.Recv == nil {
+		return "func " + declaration.Name.Name
+	}
+	return fmt.Sprintf("func (%s) %s", types.ExprString(declaration.Recv.List[0].Type), declaration.Name)
 }
 
 func jsonFields(spec *ast.TypeSpec) (lines []string) {
@@ -62,13 +79,10 @@ func TestAPIDeclarationsRemain(t *testing.T) {
 	}
 }
 
-// TestPluginJSONKeysRemain ignores the names in Go, which are not released.
-func TestPluginJSONKeysRemain(t *testing.T) {
+// TestJSONKeysRemain covers the plugin's output and the notifications. It ignores the names in Go, which are not released.
+func TestJSONKeysRemain(t *testing.T) {
 	for _, entry := range entries(t, "json.txt") {
 		dir, keys, _ := strings.Cut(entry, ": ")
-		if dir == "internal/live" {
-			dir = "internal/telemetry" // The package has been renamed.
-		}
 		current := strings.Join(declarations(t, dir), "\n")
 		for key := range strings.FieldsSeq(keys) {
 			if !regexp.MustCompile(`json:"` + key + `[",]`).MatchString(current) {
@@ -78,13 +92,11 @@ func TestPluginJSONKeysRemain(t *testing.T) {
 	}
 }
 
+// TestMakeTargetsRemain covers the targets that the release's README and user guides name.
 func TestMakeTargetsRemain(t *testing.T) {
-	makefile, err := os.ReadFile(filepath.Join(root, "Makefile"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, target := range entries(t, "targets.txt") {
-		if !strings.Contains(string(makefile), "\n"+target+":") {
+	makefile := string(read(t, root, "Makefile"))
+	for _, target := range []string{"build", "demo", "image", "release", "test"} {
+		if !strings.Contains(makefile, "\n"+target+":") {
 			t.Errorf("make %s was released and is gone", target)
 		}
 	}

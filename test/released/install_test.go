@@ -1,8 +1,9 @@
 //go:build install
 
-package main
+package released
 
 import (
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -34,9 +35,17 @@ func render(t *testing.T, arguments ...string) string {
 	return output(t, helm, append([]string{"template", "lvs-operator"}, arguments...)...)
 }
 
-func TestFlagsRemain(t *testing.T) {
+func TestCommandLinesRemain(t *testing.T) {
 	programs := t.TempDir()
-	output(t, "go", "build", "-o", programs, root+"/cmd/...")
+	output(t, "go", "build", "-ldflags=-s", "-o", programs, root+"/cmd/lvs-operator", root+"/cmd/kubectl-lvs")
+	for _, name := range []string{"director", "manager", "realserver"} {
+		must(t, os.Symlink("lvs-operator", filepath.Join(programs, name)))
+	}
+	t.Run("flags", func(t *testing.T) { wantFlags(t, programs) })
+	t.Run("arguments of the chart", func(t *testing.T) { wantArgumentsAccepted(t, programs) })
+}
+
+func wantFlags(t *testing.T, programs string) {
 	for _, entry := range entries(t, "flags.txt") {
 		command, flags, _ := strings.Cut(entry, ": ")
 		words := strings.Fields(command)
@@ -50,97 +59,93 @@ func TestFlagsRemain(t *testing.T) {
 	}
 }
 
-func TestValuesKeepTheirEffect(t *testing.T) {
-	rendered := render(t, chart, "--values", "testdata/0305ef6/every-value.yaml")
-	wantRendered(t, rendered,
-		"example/lvs:v1", "imagePullPolicy: Always", "name: pull", "192.168.11.230-192.168.11.240", "fd00:11::200/120",
-		"--directors=2", "--read-annotations=metallb\n", "--log-level=debug", "--log-level=warn", "--log-level=error",
-		"role: edge", "tolerationSeconds: 60", ":1001", ":1002", ":1003", ":1004", "memory: 1Gi", "cpu: 50m", "--kube-proxy-excludes-vips",
-		"a: b", "c: d", "e: f", "g: h", "role: web", "--cri-socket=/run/k0s/containerd.sock", "--netns-dir=/run/crio/netns",
-		`"192.168.11.10"`, `"8443"`, "--timeout=10m", "name: edge", `"eth1"`, "leaseDuration: 5s", "syncID: 7",
-		"http://10.0.0.9:8080/lvs", "probeInterval: 200ms", "services: OnRequest",
-	)
-	if strings.Contains(rendered, "--services-without-class") {
-		t.Error("services.withoutClass=false has no effect")
-	}
-}
-
-func TestValuesOf2726f18KeepTheirEffect(t *testing.T) {
-	rendered := render(t, chart, "--values", "testdata/2726f18/every-value.yaml")
-	wantRendered(t, rendered,
-		"--extra-classes=example.com/old", "replicas: 3", "role: control", "key: control", "topologyKey: rack", ":1005", ":1006", "memory: 3Gi",
-		"=777", "kind: PodMonitor", "kind: PrometheusRule", "grafana_dashboard", "team: ops", "aggregate-to-view", "address: 10.0.0.1", "64999",
-	)
-	if strings.Contains(rendered, "alert: LVSDirectorsAbsent\n") {
-		t.Error("monitoring.disabledAlerts has no effect")
-	}
-}
-
-func TestValuesOf14dc05b5KeepTheirEffect(t *testing.T) {
-	wantRendered(t, render(t, chart, "--values", "testdata/14dc05b5/every-value.yaml"),
-		"--control-plane=192.168.11.100:7443", "kind: VirtualServer", "port: 9345", "--internal-clients=ClusterProxy", "--flow-cache")
-}
-
-func TestValuesOf08f17e4dKeepTheirEffect(t *testing.T) {
-	wantRendered(t, render(t, chart, "--values", "testdata/08f17e4d/every-value.yaml"),
-		"name: edge-", "team: network", "apply-crds", "@sha256:0123",
-		"manager-priority", "--log-level=debug", "--manager-argument", "manager-annotation", "manager-label",
-		"director-affinity", "director-priority", "type: OnDelete", "--director-argument",
-		"agent-priority", "maxUnavailable: 17", "--agent-argument", "--flow-cache-max-flows=131072",
-		"45s", "12s", "target-label", "metric-label",
-		"pool-label", "refreshInterval: 35s", "tcpTimeout: 2h", "guard: Enabled", "passiveDetection: Disabled")
-}
-
-func TestValuesOf130f3478KeepTheirEffect(t *testing.T) {
-	rendered := render(t, chart, "--values", "testdata/130f3478/every-value.yaml")
-	wantRendered(t, rendered,
-		`lvs-operator.io/uninstall-hook: "false"`, "cpu: 0.75", "10.244.0.0/16", "heartbeatInterval: 30ms",
-		"activeServers: Enabled", "stateInterval: 35s", "192.168.11.225", "egress: Allowed")
-	if strings.Contains(rendered, "pre-delete") {
-		t.Error("uninstall.hook=false has no effect")
-	}
-}
-
-func TestValuesOfD43b9584KeepTheirEffect(t *testing.T) {
-	wantRendered(t, render(t, chart, "--values", "testdata/d43b9584/every-value.yaml"),
-		"- --internal-clients\n        - Auto\n", "size-table", "--bits=18")
-}
-
-func TestValuesOf549e6c6fKeepTheirEffect(t *testing.T) {
-	wantRendered(t, render(t, chart, "--values", "testdata/549e6c6f/every-value.yaml"), "--excluded-standby", "persistenceAtZeroWeight: Keep")
-}
-
-func wantRendered(t *testing.T, rendered string, texts ...string) {
-	t.Helper()
-	for _, want := range texts {
-		if !strings.Contains(rendered, want) {
-			t.Errorf("the rendered chart lacks %q", want)
+// wantArgumentsAccepted covers an upgrade that changes only the image. Most commands would change the host, so
+// a final --help stops them once they have parsed their flags. The manager also validates its arguments, and then
+// fails on a missing kubeconfig.
+func wantArgumentsAccepted(t *testing.T, programs string) {
+	missing := filepath.Join(t.TempDir(), "missing")
+	for _, entry := range entries(t, "arguments.txt") {
+		var words []string
+		must(t, json.Unmarshal([]byte(entry), &words))
+		program := filepath.Join(programs, words[0])
+		if words[0] != "manager" || !strings.HasPrefix(words[1], "--") {
+			output(t, program, append(words[1:], "--help")...)
+			continue
+		}
+		text, err := exec.CommandContext(t.Context(), program, append(words[1:], "--kubeconfig="+missing)...).CombinedOutput()
+		if !strings.Contains(string(text), missing) {
+			t.Errorf("%q: %v, want an error about the kubeconfig:\n%s", words, err, text)
 		}
 	}
 }
 
-// TestReusedValuesYieldCurrentDefaults imitates helm upgrade --reuse-values, which replaces the
-// chart's values.yaml with that of the installed release.
-func TestReusedValuesYieldCurrentDefaults(t *testing.T) {
-	for _, release := range []string{"0305ef6", "2726f18", "14dc05b5", "08f17e4d", "130f3478", "d43b9584", "549e6c6f"} {
-		t.Run(release, func(t *testing.T) { wantCurrentDefaults(t, release) })
+// effects lists what the chart must and must not render for each file in the snapshot's directory values.
+var effects = map[string]struct{ present, absent []string }{
+	"workloads.yaml": {
+		present: []string{
+			"name: edge-", "team: network", "apply-crds", "example/lvs:v1@sha256:0123", "imagePullPolicy: Always", "name: pull",
+			"--log-format=json", `"192.168.11.10"`, `"8443"`, "--timeout=10m", "aggregate-to-view",
+			"replicas: 3", "role: control", "key: control", "topologyKey: rack", "manager-priority", ":1005", ":1006", "memory: 3Gi",
+			"--log-level=debug", "--manager-argument", "MANAGER_VARIABLE", "/manager-path", "/manager-mount", "manager-annotation", "manager-label",
+			"role: edge", "tolerationSeconds: 61", "director-affinity", "director-priority", "type: OnDelete", ":1001", ":1002", "cpu: 0.75",
+			"--log-level=warn", "size-table", "--bits=18", "--kube-proxy-excludes-vips",
+			"--director-argument", "DIRECTOR_VARIABLE", "/director-path", "/director-mount", "director-annotation", "director-label",
+			"role: web", "key: agent", "agent-priority", "maxUnavailable: 17", ":1003", ":1004", "cpu: 50m", "--log-level=error",
+			"--cri-socket=/run/k0s/containerd.sock", "--netns-dir=/run/crio/netns", "--flow-cache\n", "--flow-cache-max-flows=131072",
+			"--agent-argument", "AGENT_VARIABLE", "/agent-path", "/agent-mount", "agent-annotation", "agent-label",
+			"--metrics-max-series=777", "kind: PodMonitor", "kind: PrometheusRule", "grafana_dashboard", "team: ops",
+			`interval: "45s"`, `scrapeTimeout: "12s"`, "target-label", "metric-label",
+			"--internal-clients Auto", "--excluded-standby",
+		},
+		absent: []string{"alert: LVSDirectorsAbsent\n"},
+	},
+	"pool.yaml": {
+		present: []string{
+			"192.168.11.230-192.168.11.240", "fd00:11::200/120", "--extra-classes=example.com/old", "--directors=2",
+			"--read-annotations=metallb\n", "--log-level=debug", "--internal-clients ClusterProxy",
+			"--services-forwarding-method=ClusterProxy", "--services-follow-ranges", `lvs-operator.io/uninstall-hook: "false"`,
+			"name: edge", "pool-label", `"eth1"`, "address: 10.0.0.1", "10.244.0.0/16", "localASN: 64999", "leaseDuration: 5s", "syncID: 7",
+			"http://10.0.0.9:8080/lvs", "activeServers: Enabled", "stateInterval: 36s", "probeInterval: 200ms", "heartbeatInterval: 30ms",
+			"refreshInterval: 35s", "tcpTimeout: 17m", "persistenceAtZeroWeight: Keep", "guard: Enabled", "passiveDetection: Disabled",
+			"services: OnRequest", "192.168.11.225", "egress: Allowed",
+		},
+		absent: []string{"--services-without-class\n", "--services-without-class=true", "pre-delete"},
+	},
+	"control-plane.yaml": {
+		present: []string{"--control-plane=192.168.11.100:7443", "kind: VirtualServer", "port: 9345"},
+		absent:  []string{"--internal-clients Auto", "--internal-clients ClusterProxy", "--excluded-standby\n", "--excluded-standby=true"},
+	},
+}
+
+func TestValuesKeepTheirEffect(t *testing.T) {
+	// A flag's value may be in the same argument or in the next.
+	separator := regexp.MustCompile(`--internal-clients(=|\n +- )`)
+	for file, effect := range effects {
+		t.Run(file, func(t *testing.T) {
+			rendered := render(t, chart, "--values", filepath.Join(snapshot, "values", file))
+			rendered = separator.ReplaceAllString(rendered, "--internal-clients ")
+			for _, text := range effect.present {
+				if !strings.Contains(rendered, text) {
+					t.Errorf("the rendered chart lacks %q", text)
+				}
+			}
+			for _, text := range effect.absent {
+				if strings.Contains(rendered, text) {
+					t.Errorf("the rendered chart has %q", text)
+				}
+			}
+		})
 	}
 }
 
-func wantCurrentDefaults(t *testing.T, release string) {
+// TestReusedValuesRender imitates helm upgrade --reuse-values, which replaces the chart's values.yaml with that of
+// the installed release. The release's defaults then count as choices, and newer values must take their own defaults.
+func TestReusedValuesRender(t *testing.T) {
+	const values, set = snapshot + "/values.yaml", "--set=range=192.168.11.200-192.168.11.220"
 	reused := t.TempDir()
-	if err := os.CopyFS(reused, os.DirFS(chart)); err != nil {
-		t.Fatal(err)
-	}
-	values, err := os.ReadFile(filepath.Join("testdata", release, "values.yaml"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(reused, "values.yaml"), values, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	const set = "--set=range=192.168.11.200-192.168.11.220"
-	if diff := cmp.Diff(render(t, chart, set), render(t, reused, set)); diff != "" {
-		t.Errorf("the rendered chart differs (-new install +upgrade):\n%s", diff)
+	must(t, os.CopyFS(reused, os.DirFS(chart)))
+	must(t, os.WriteFile(filepath.Join(reused, "values.yaml"), read(t, values), 0o600))
+	if diff := cmp.Diff(render(t, chart, "--values", values, set), render(t, reused, set)); diff != "" {
+		t.Errorf("the rendered chart differs (-explicit values +reused values):\n%s", diff)
 	}
 }

@@ -1,42 +1,15 @@
-package main
+package released
 
 import (
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 )
-
-const root = "../.."
-
-// entries returns the lines of a file of all releases that have it, without comments.
-func entries(t *testing.T, name string) []string {
-	t.Helper()
-	files, err := filepath.Glob(filepath.Join("testdata/*", name))
-	if len(files) == 0 {
-		t.Fatalf("no release has %s: %v", name, err)
-	}
-	var text []byte
-	for _, file := range files {
-		content, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		text = append(text, content...)
-	}
-	var found []string
-	for line := range strings.Lines(string(text)) {
-		if !strings.HasPrefix(line, "#") {
-			found = append(found, strings.TrimSpace(line))
-		}
-	}
-	return found
-}
 
 // TestNamesRemain finds each released name as a string literal of the product. It detects a removal
 // or a rename early. TestReleasedMetrics in test/rig compares what the programs export.
@@ -58,9 +31,7 @@ func TestNamesRemain(t *testing.T) {
 			}
 			return nil
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 	}
 	for _, name := range entries(t, "names.txt") {
 		if !literals[strconv.Quote(name)] {
