@@ -189,7 +189,6 @@ func (s *apiServer) tokenFile() []byte {
 func crdDir(product string) string { return filepath.Join(product, "config", "crd") }
 
 func rbacFiles(product string) (files []string, err error) {
-	// Older checkouts have no manager, so a pattern may match nothing.
 	for _, pattern := range []string{"rbac/*role*.yaml", "manager/rbac.yaml"} {
 		matches, err := filepath.Glob(filepath.Join(product, "config", pattern))
 		if err != nil {

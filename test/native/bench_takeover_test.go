@@ -80,17 +80,17 @@ func TestBenchTakeoverSettings(t *testing.T) {
 	rigtest.Long(t)
 	results := newTable("System and heartbeat")
 	t.Run("50ms", func(t *testing.T) {
-		compareSettings(t, results, 100*ms, layout{}, layout{heartbeat: 50 * ms}, layout{heartbeat: 50 * ms, keepalived: true})
+		compareSettings(t, results, layout{}, layout{heartbeat: 50 * ms}, layout{heartbeat: 50 * ms, keepalived: true})
 	})
 	t.Run("10ms", func(t *testing.T) {
-		compareSettings(t, results, 100*ms, layout{heartbeat: 10 * ms}, layout{heartbeat: 10 * ms, keepalived: true},
+		compareSettings(t, results, layout{heartbeat: 10 * ms}, layout{heartbeat: 10 * ms, keepalived: true},
 			layout{heartbeat: 10 * ms, keepalived: true, realTime: true})
 	})
 	results.publish(t, "takeover-settings", "bench-takeover")
 }
 
 // compareSettings gives each setting one idle segment, and two that share the power cuts.
-func compareSettings(t *testing.T, results *table, rest time.Duration, settings ...layout) {
+func compareSettings(t *testing.T, results *table, settings ...layout) {
 	segments := newSegments(t, slices.Repeat(settings, 3)...)
 	idle := segments[:len(settings)]
 	for _, s := range idle {
@@ -107,7 +107,7 @@ func compareSettings(t *testing.T, results *table, rest time.Duration, settings 
 		}
 	})
 	defer timer.Stop()
-	times := cutInTurn(t, segments[len(settings):], *cuts/2, rest)
+	times := cutInTurn(t, segments[len(settings):], *cuts/2, 100*ms)
 	<-counted
 	for _, s := range idle {
 		if s.realTime && !hasRealTimeProcess(t, s.active) {
@@ -136,10 +136,8 @@ func TestBenchTakeoverVersions(t *testing.T) {
 		t.Skip("needs BASELINE")
 	}
 	results := newTable("Heartbeat and version")
-	// Earlier versions do not report when they know their reference hosts, so all rest before each round.
-	const rest = 3 * time.Second
-	t.Run("defaults", func(t *testing.T) { compareSettings(t, results, rest, versionLayouts(0)...) })
-	t.Run("10ms", func(t *testing.T) { compareSettings(t, results, rest, versionLayouts(10*ms)...) })
+	t.Run("defaults", func(t *testing.T) { compareSettings(t, results, versionLayouts(0)...) })
+	t.Run("10ms", func(t *testing.T) { compareSettings(t, results, versionLayouts(10*ms)...) })
 	fmt.Printf("The baseline and the control run %s, and the other rows %s.\n\n%s", earlier.commit(t), current.commit(t), results)
 }
 
@@ -232,7 +230,6 @@ func TestBenchTakeoverFalse(t *testing.T) {
 		layouts = append(layouts, slices.Repeat([]layout{l}, len(faults))...)
 	}
 	segments := newSegments(t, layouts...)
-	time.Sleep(3 * time.Second) // Earlier versions do not report when they know their reference hosts.
 	before := map[*rigtest.Node]int{}
 	for i, s := range segments {
 		for _, node := range s.nodes {

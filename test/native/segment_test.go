@@ -261,8 +261,6 @@ func (s *segment) settle(t *testing.T) {
 			time.Sleep(5 * time.Second)
 		case s.keepalived:
 			time.Sleep(time.Second)
-		case s.version == earlier:
-			node.AwaitCondition(t, v1alpha1.ConditionCandidate, v1alpha1.ReasonCandidate)
 		case s.noGateway && !s.worker:
 			node.AwaitCondition(t, v1alpha1.ConditionEarlyTakeover, v1alpha1.ReasonNoReferenceHost)
 		default:

@@ -60,12 +60,6 @@ func openResults(file string, fresh bool) (*results, error) {
 		return r, nil
 	}
 	err := harness.ReadResults(file, &r.rows)
-	for i, stored := range r.rows {
-		// Earlier versions stored such a round without an error.
-		if stored.Error == "" && stored.Starved() {
-			r.rows[i].Error = errStarved.Error()
-		}
-	}
 	return r, err
 }
 

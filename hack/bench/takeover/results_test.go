@@ -104,19 +104,11 @@ func TestScheduleAlternatesSystems(t *testing.T) {
 	}
 }
 
-func TestStoredStarvedRoundIsRepeated(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "takeover.json")
-	sound := row{round: classicCrash(1), Result: plan.Result{CountedMs: 1000, Requests: plan.Rate}}
-	starved := row{round: classicCrash(2), Result: plan.Result{CountedMs: 1000, Requests: plan.Rate / 2}}
-	if err := harness.WriteResults(file, []row{sound, starved}); err != nil {
-		t.Fatal(err)
-	}
-	stored, err := openResults(file, false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !stored.has(sound.round, true) || stored.has(starved.round, true) {
-		t.Errorf("want only the second round to be repeated, got %+v", stored.rows)
+func TestARoundWithTooFewRequestsIsStarved(t *testing.T) {
+	for requests, want := range map[int]bool{plan.Rate: false, plan.Rate / 2: true} {
+		if got := (plan.Result{CountedMs: 1000, Requests: requests}).Starved(); got != want {
+			t.Errorf("Starved() = %t for %d requests in a second, want %t", got, requests, want)
+		}
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package overlay adapts a checkout to a kernel without IPVS and dummy interfaces, through the flag -overlay of go build.
-// The product therefore contains nothing of the native rig, and earlier releases run on it too.
+// The product therefore contains nothing of the native rig, and another checkout runs on it too.
 package overlay
 
 import (
@@ -36,9 +36,6 @@ var replacements = map[string][][2]string{
 	"internal/kernel/netdev/dummy_linux.go":             {{"netlink.Dummy{", "netlink.Ifb{"}, {`!= "dummy"`, `!= "ifb"`}},
 	"internal/kernel/kerneltest/netlab/netlab_linux.go": {{"netlink.Dummy{", "netlink.Ifb{"}},
 }
-
-// formerFiles has the place of a file's code in 0.7.0 and earlier, which benchmarks use as baselines.
-var formerFiles = map[string]string{"internal/kernel/netdev/dummy_linux.go": "internal/kernel/netdev/netdev_linux.go"}
 
 // Write writes the overlay of a checkout into dir, and returns the flag for go build. root is this package's checkout.
 // All paths are absolute.
@@ -78,10 +75,6 @@ func editedSources(checkout string) (map[string]string, error) {
 	}
 	for file, pairs := range replacements {
 		content, err := os.ReadFile(filepath.Join(checkout, file))
-		if former, moved := formerFiles[file]; moved && errors.Is(err, os.ErrNotExist) {
-			file = former
-			content, err = os.ReadFile(filepath.Join(checkout, file))
-		}
 		if err != nil {
 			return nil, fmt.Errorf("adapting the checkout to the native rig: %w", err)
 		}

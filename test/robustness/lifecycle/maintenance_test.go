@@ -94,30 +94,15 @@ func (s *site) rebootByGuide(m *machine) {
 	_, bootID, _ := strings.Cut(strings.TrimSpace(output), "BOOT_ID=")
 
 	// The wait begins while the Director still has its status from before the reboot.
-	var rejoin func() string
-	if bootID != "" {
-		rejoin = s.startGuide(maintenanceGuide, "rejoin", "NODE="+m.Name+" BOOT_ID="+bootID)
-	}
+	rejoin := s.startGuide(maintenanceGuide, "rejoin", "NODE="+m.Name+" BOOT_ID="+bootID)
 	started := s.cutPower(m)
 	s.powerOn(m)
 	started()
-	if bootID != "" {
-		rejoin()
-	} else {
-		s.rejoinWithoutBootID(m)
-	}
+	rejoin()
 
 	synced := meta.FindStatusCondition(m.DirectorStatus(s.t).Conditions, v1alpha1.ConditionConnectionsSynced)
 	s.logf("%s has rejoined", m)
 	if synced == nil || synced.Reason != v1alpha1.ReasonSynced {
 		s.t.Errorf("after the guide's wait, %s has the condition %+v", m, synced)
 	}
-}
-
-// rejoinWithoutBootID replaces the guide's wait for 0.7.0, where it would never end.
-func (s *site) rejoinWithoutBootID(m *machine) {
-	s.logf("%s has no status.bootID", m)
-	m.AwaitCondition(s.t, v1alpha1.ConditionConnectionsSynced, v1alpha1.ReasonCold)
-	m.Cordon(s.t, false)
-	m.AwaitCondition(s.t, v1alpha1.ConditionConnectionsSynced, v1alpha1.ReasonSynced)
 }
