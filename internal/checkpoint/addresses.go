@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 )
 
-// addressesFile is separate from the checkpoint, because earlier versions reject unknown fields there.
+// addressesFile is separate from the checkpoint. Its name and format are released.
 const addressesFile = "own.addresses"
 
 // OwnAddresses are the addresses by which peers know a director. Either may be the zero Addr.

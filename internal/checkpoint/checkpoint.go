@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"net/netip"
 	"os"
@@ -28,6 +27,9 @@ import (
 // Version is the schema version. It must be raised with every incompatible change. A director
 // ignores a checkpoint of any other version, which matters only while the API server is
 // unavailable.
+//
+// A new field needs no new version, because readers ignore unknown fields. Release 0.9.0 rejects them, however,
+// so a new field must be absent from the file unless the user has set it.
 const Version = 5
 
 // Checkpoint is the saved state of a director.
@@ -83,8 +85,7 @@ type Key struct {
 	Policies []Policy       `json:"policies,omitempty"`
 	Unready  []Unready      `json:"unready,omitempty"`
 	Links    []string       `json:"links,omitempty"`
-	// Delivered and Nodes are omitted unless pods are reached through their nodes, because older
-	// versions reject unknown fields.
+	// Delivered and Nodes are omitted unless pods are reached through their nodes.
 	Delivered []Delivered  `json:"delivered,omitempty"`
 	Nodes     []Node       `json:"nodes,omitempty"`
 	Gateway   netip.Prefix `json:"gateway,omitzero"`
@@ -134,7 +135,7 @@ type Target struct {
 	Type string     `json:"type"`
 	Addr netip.Addr `json:"addr"`
 	Port uint16     `json:"port"`
-	// Question is empty for check types that predate the field.
+	// Question is empty for a check that only connects.
 	Question string         `json:"question,omitempty"`
 	Server   netip.AddrPort `json:"server,omitzero"`
 }
@@ -218,13 +219,8 @@ func decode(data []byte) (Checkpoint, error) {
 		return Checkpoint{}, err
 	}
 	var f file
-	decoder := json.NewDecoder(bytes.NewReader(data))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&f); err != nil {
+	if err := json.Unmarshal(data, &f); err != nil {
 		return Checkpoint{}, fmt.Errorf("%w: %w", ErrCorrupt, err)
-	}
-	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return Checkpoint{}, fmt.Errorf("%w: trailing data", ErrCorrupt)
 	}
 	for _, key := range f.Keys {
 		if key.State.Services == nil {

@@ -133,7 +133,6 @@ func TestLoadRejectsInvalidFiles(t *testing.T) {
 		"half a file":                 {content: versionFive[:len(versionFive)/2], want: ErrCorrupt},
 		"not an object":               {content: "[1,2,3]", want: ErrCorrupt},
 		"more than one value":         {content: versionFive + "{}", want: ErrCorrupt},
-		"a field of a later version":  {content: valid(`"pool"`, `"color":"red","pool"`), want: ErrCorrupt},
 		"a malformed state":           {content: valid("guard 192", "guard x192"), want: ErrCorrupt},
 		"a key without a state":       {content: valid(`"state":"guard`, `"name":"guard`), want: ErrCorrupt},
 		"a null state":                {content: `{"version":5,"keys":[{"key":{"Addr":"192.0.2.1"},"state":null}]}`, want: ErrCorrupt},
@@ -183,7 +182,7 @@ func TestCrashBeforeRenameKeepsOldFile(t *testing.T) {
 	if err := save(path, example()); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(path+".part", []byte(versionFive[:40]), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(filepath.Dir(path), ".default.json1"), []byte(versionFive[:40]), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	got, err := Load(path)
@@ -213,7 +212,7 @@ func TestFailedSaveKeepsOldFile(t *testing.T) {
 	if err := save(path, example()); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.MkdirAll(filepath.Join(path+".part", "in the way"), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Join(filepath.Dir(path), ".default.json1", "in the way"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	later, wrong := example(), example()
@@ -232,7 +231,7 @@ func TestFailedSaveKeepsOldFile(t *testing.T) {
 
 func TestFileIsPrivate(t *testing.T) {
 	path := Path(t.TempDir(), "default")
-	if err := os.WriteFile(path+".part", nil, 0o666); err != nil {
+	if err := os.WriteFile(path, nil, 0o666); err != nil {
 		t.Fatal(err)
 	}
 	if err := save(path, example()); err != nil {

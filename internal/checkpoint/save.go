@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -13,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/platform/atomicfile"
 )
 
 // saver writes successive checkpoints to one path, which no other process may write; see Acquire.
@@ -150,25 +150,11 @@ type trailer struct {
 
 // replaceFile atomically replaces path with a file that only its owner can read.
 func replaceFile(path string, fill func(io.Writer) error) error {
-	// With a fixed name, crashes leave at most one temporary file. A leftover one is removed because
-	// it would keep its permissions.
-	temporary := path + ".part"
-	if err := os.Remove(temporary); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	f, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	buffered := bufio.NewWriterSize(f, 64<<10)
-	if err = fill(buffered); err == nil {
-		err = buffered.Flush()
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(temporary, path)
+	return atomicfile.Stream(path, 0o600, func(w io.Writer) error {
+		buffered := bufio.NewWriterSize(w, 64<<10)
+		if err := fill(buffered); err != nil {
+			return err
+		}
+		return buffered.Flush()
+	})
 }

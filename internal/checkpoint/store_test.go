@@ -138,7 +138,7 @@ func TestStoreRestoresPlansSettingsAndRoles(t *testing.T) {
 	}
 }
 
-// Older versions reject a checkpoint with unknown fields.
+// Each change of a stored field rewrites the file.
 func TestVolatilePeerFieldsAreNotStored(t *testing.T) {
 	peer := peers.Peer{Node: "lb-2", Live: true, Candidate: true, Impaired: true, Cold: true, KernelAnswers: true, Rank: peers.Rank{Priority: 1}}
 	got, err := json.Marshal(New("lb-1", state.Pool{}, []peers.Peer{peer}, nil).Peers)

@@ -39,9 +39,7 @@ type Transport interface {
 type GossipSettings struct {
 	Port          uint16        `json:"port,omitempty"`
 	ProbeInterval time.Duration `json:"probeInterval,omitempty"`
-	// Heartbeat is not in the checkpoint, which earlier versions would then reject. A restarted director
-	// uses the default until it has read its pool.
-	Heartbeat time.Duration `json:"-"`
+	Heartbeat     time.Duration `json:"heartbeat,omitempty"`
 }
 
 // Gossip keeps a Transport running, and replaces it when its address or settings change. A new
