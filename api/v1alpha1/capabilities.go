@@ -1,7 +1,7 @@
 package v1alpha1
 
-// Capability names a behavior that requires support from both directors and agents. Each lists its
-// capabilities in its status, so that old and new versions agree during an upgrade.
+// Capability names a behavior of a director or an agent. Each lists its capabilities in its status,
+// because version 0.9.0 reads them during a rolling update, and disables what is missing.
 // +kubebuilder:validation:MinLength=1
 // +kubebuilder:validation:MaxLength=63
 type Capability string

@@ -97,7 +97,7 @@ type DirectorStatus struct {
 	SyncAddress string `json:"syncAddress,omitempty"`
 
 	// syncPorts is the number of UDP ports that this director's sync daemons use, from the sysctl
-	// net.ipv4.vs.sync_ports. Directors of earlier versions omit it.
+	// net.ipv4.vs.sync_ports.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=64
 	// +optional
@@ -133,14 +133,13 @@ type DirectorStatus struct {
 	// +optional
 	BGPPeers []BGPPeerStatus `json:"bgpPeers,omitempty"`
 
-	// version is the version of the director's program, such as v0.4.0. Directors of earlier
-	// versions leave it empty.
+	// version is the version of the director's program, such as v0.9.0.
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	Version string `json:"version,omitempty"`
 
 	// bootID identifies the boot of the node during which this status was written, like nodeInfo.bootID of a Node.
-	// After a reboot, the status is outdated until this field has changed. Directors of earlier versions omit it.
+	// After a reboot, the status is outdated until this field has changed.
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	BootID string `json:"bootID,omitempty"`
@@ -166,8 +165,8 @@ type DirectorStatus struct {
 	// +optional
 	ConflictingAddresses []string `json:"conflictingAddresses,omitempty"`
 
-	// capabilities are the behaviors that this director's version supports. Agents enable a
-	// capability only when every live director lists it.
+	// capabilities are the behaviors that this director supports. Only ControlPlane depends on its
+	// settings. Version 0.9.0 disables the others unless every director lists them.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=16
 	// +optional

@@ -8,12 +8,10 @@ import (
 // or a YAML or JSON object with any of the fields destinations, except and portsPerNode of an Egress.
 const AnnotationEgress = "lvs-operator.io/egress"
 
-// CapabilityEgress means that a director returns the replies to connections from a VIP. Agents translate no
-// connection unless all directors of the pool list it.
+// CapabilityEgress means that a director returns the replies to connections from a VIP.
 const CapabilityEgress Capability = "Egress"
 
-// CapabilityReservedPorts means that a director returns the replies for NodeEgress.ReservedPorts. Agents keep no
-// connection outside NodeEgress.Ports unless all directors of the pool list it.
+// CapabilityReservedPorts means that a director returns the replies for NodeEgress.ReservedPorts.
 const CapabilityReservedPorts Capability = "ReservedPorts"
 
 // Condition types for egress.

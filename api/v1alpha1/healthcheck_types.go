@@ -159,8 +159,7 @@ const (
 	HealthCheckICMP HealthCheckType = "ICMP"
 	// HealthCheckAPIServer requests /readyz from an API server of this cluster.
 	HealthCheckAPIServer HealthCheckType = "APIServer"
-	// HealthCheckVIP connects to one port of the VIP on each real server. It is a type because version 0.6
-	// rejects unknown types, but would probe the wrong address or port for a target with a port.
+	// HealthCheckVIP connects to one port of the VIP on each real server.
 	HealthCheckVIP HealthCheckType = "VIP"
 )
 

@@ -120,8 +120,8 @@ type RealServerNodeStatus struct {
 	// +optional
 	ReversePathFilters []ReversePathFilter `json:"reversePathFilters,omitempty"`
 
-	// capabilities are the behaviors that the agent has enabled. It enables ServiceDNAT only if
-	// all directors support it. New Services get port ranges only if all agents list PortRanges.
+	// capabilities are the behaviors that the agent supports. Version 0.9.0 uses them only on nodes
+	// that list them.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=16
 	// +optional

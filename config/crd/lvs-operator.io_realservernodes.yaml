@@ -85,12 +85,12 @@ spec:
                 x-kubernetes-list-type: atomic
               capabilities:
                 description: |-
-                  capabilities are the behaviors that the agent has enabled. It enables ServiceDNAT only if
-                  all directors support it. New Services get port ranges only if all agents list PortRanges.
+                  capabilities are the behaviors that the agent supports. Version 0.9.0 uses them only on nodes
+                  that list them.
                 items:
                   description: |-
-                    Capability names a behavior that requires support from both directors and agents. Each lists its
-                    capabilities in its status, so that old and new versions agree during an upgrade.
+                    Capability names a behavior of a director or an agent. Each lists its capabilities in its status,
+                    because version 0.9.0 reads them during a rolling update, and disables what is missing.
                   maxLength: 63
                   minLength: 1
                   type: string

@@ -22,7 +22,7 @@ func TestDirectorsKeepKnowingTheNodeByOneAddress(t *testing.T) {
 	type step struct{ addresses, want string }
 	for name, tc := range map[string]struct {
 		vip, networks string
-		// reported is the status that an earlier version left.
+		// reported is the status that a previous agent left.
 		reported string
 		steps    []step
 	}{

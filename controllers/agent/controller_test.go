@@ -120,7 +120,7 @@ func TestStatusListsNodeAddresses(t *testing.T) {
 	}
 }
 
-// An older agent may have reported such a pod as prepared. The status is corrected at once, without
+// A previous agent may have reported such a pod as prepared. The status is corrected at once, without
 // the startup grace period.
 func TestPodWithOwnStackIsNotReportedAsPrepared(t *testing.T) {
 	f := newFixture(t, pod("web", "web"), selectorServer("first", "web", "192.0.2.1"))

@@ -58,7 +58,6 @@ func TestStandbyWithoutModulesKeepsEgressIfItGetsNoReplies(t *testing.T) {
 				d := &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: name}}
 				d.Spec = v1alpha1.DirectorSpec{NodeName: name, DirectorPoolName: p.Name}
 				d.Status.Address, d.Status.Addresses = address, []string{address + "/24"}
-				d.Status.Capabilities = []v1alpha1.Capability{v1alpha1.CapabilityEgress}
 				return d
 			}
 			active, standby := director("lb-1", "192.0.2.250"), director("lb-2", "192.0.2.251")

@@ -11,7 +11,7 @@ import (
 // A node that is excluded from load balancers becomes a director if there is no other. It can also become a standby, so
 // that a range has failover. Such a standby is outside the count, and is released as soon as the other directors suffice.
 
-// The values of v1alpha1.AnnotationChosenDirector. Earlier versions accept any value.
+// The values of v1alpha1.AnnotationChosenDirector.
 const chosenRegular, chosenStandby = "true", "standby"
 
 func (c choice) isStandby(node *corev1.Node) bool {

@@ -54,25 +54,7 @@ func TestBalancingWarningIsRepeated(t *testing.T) {
 	}
 }
 
-// The manager of 0.4.0 knows no declaration. It must take a declared scheduler for a user's edit, and keep it.
-func TestDeclaredSchedulerSurvivesRollback(t *testing.T) {
-	s := newFixture(t, "192.0.2.1")
-	s.create(web("web", balanced("scheduler: wrr")))
-	s.settle("web")
-	var pool v1alpha1.DirectorPool
-	pool.Name = "default"
-	s.patch(&pool, `{"spec": {"bgp": {"localASN": 65001}}}`)
-	s.settle("web")
-	vs := s.servers()[0]
-	delete(vs.Annotations, v1alpha1.AnnotationDeclaredFields)
-	desired := vs.DeepCopy()
-	spread(desired)
-	if update(&vs, desired) || vs.Spec.Scheduler != "wrr" {
-		t.Errorf("the scheduler is %s, want wrr and no update", vs.Spec.Scheduler)
-	}
-}
-
-// The admission policy of 0.4.0 forbids the record of last good settings.
+// An admission policy may forbid the record of last good settings.
 func TestBalancingAppliesWithoutItsRecord(t *testing.T) {
 	s := newFixture(t, "192.0.2.1")
 	s.api = interceptor.NewClient(s.api, interceptor.Funcs{

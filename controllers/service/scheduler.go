@@ -55,7 +55,7 @@ func spread(vs *v1alpha1.VirtualServer) {
 }
 
 // updateScheduler applies a change of the manager's choice, unless the user has set a scheduler.
-// Under a declared scheduler it only records the choice, so that an earlier version sees no change to apply.
+// Under a declared scheduler it only records the choice.
 func updateScheduler(vs, desired *v1alpha1.VirtualServer) {
 	previous := cmp.Or(v1alpha1.Scheduler(vs.Annotations[annotationScheduler]), v1alpha1.SchedulerWeightedRoundRobin)
 	if previous == desired.Spec.Scheduler {

@@ -17,11 +17,8 @@ var ErrControlPlane = errors.New("refusing to uninstall")
 
 // protectControlPlane ignores rejected VirtualServers, so that a tenant cannot prevent an uninstallation.
 func (o Options) protectControlPlane(ctx context.Context, pools []v1alpha1.DirectorPool, mark string) error {
-	// The Job of an earlier version may not list VirtualServers.
-	if !slices.ContainsFunc(pools, func(pool v1alpha1.DirectorPool) bool {
-		grantsNodes := slices.ContainsFunc(pool.Spec.Allow, func(rule v1alpha1.AllowRule) bool { return rule.Nodes != nil })
-		return grantsNodes && pool.Annotations[v1alpha1.AnnotationRemoval] != mark
-	}) {
+	// If all pools have this mark, an earlier attempt has passed the check, and the VIP is already being removed.
+	if !slices.ContainsFunc(pools, func(pool v1alpha1.DirectorPool) bool { return pool.Annotations[v1alpha1.AnnotationRemoval] != mark }) {
 		return nil
 	}
 	var servers v1alpha1.VirtualServerList

@@ -270,9 +270,9 @@ func statusManagers(t *testing.T, name string) []string {
 	return slices.Sorted(slices.Values(all))
 }
 
-// writeLegacyStatus writes a status as earlier versions did, with two field managers. One of them
+// writeSharedStatus writes a status with two field managers. One of them
 // owns an address that is no longer in the spec.
-func writeLegacyStatus(t *testing.T, vs *v1alpha1.VirtualServer) {
+func writeSharedStatus(t *testing.T, vs *v1alpha1.VirtualServer) {
 	t.Helper()
 	status := v1alpha1.VirtualServerStatus{
 		Addresses:  []v1alpha1.AddressStatus{{Address: string(vs.Spec.Addresses[0]), Director: "lb-1"}, {Address: "192.168.11.209", Director: "lb-1"}},
@@ -375,11 +375,11 @@ func TestStatusAcrossHandover(t *testing.T) {
 	old := snapshottest.Server("old", "192.168.11.200")
 	old.UID = ""
 	create(t, old)
-	writeLegacyStatus(t, old)
+	writeSharedStatus(t, old)
 	eventually(t, hasStatus("old", "lb-2", good...))
 	eventually(t, func() error {
 		if got := statusManagers(t, "old"); !slices.Equal(got, []string{"lvs-director/reporter"}) {
-			return fmt.Errorf("a status of an earlier version is written by %v", got)
+			return fmt.Errorf("the shared status is written by %v", got)
 		}
 		return nil
 	})

@@ -43,7 +43,7 @@ type Peer struct {
 	// BFDInterval is 0 without BFD.
 	BFDInterval   time.Duration `json:"bfdInterval,omitempty"`
 	BFDMultiplier uint8         `json:"bfdMultiplier,omitempty"`
-	// RestartTime is 0 without graceful restart. It is then omitted, because older versions reject unknown fields.
+	// RestartTime is 0 without graceful restart.
 	RestartTime time.Duration `json:"restartTime,omitempty"`
 }
 

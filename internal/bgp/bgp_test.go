@@ -5,7 +5,6 @@ import (
 	"testing"
 )
 
-// Older versions reject a checkpoint with unknown fields.
 func TestPeerStoresNoUnusedSetting(t *testing.T) {
 	got, err := json.Marshal(Peer{Name: "router"})
 	if want := `{"name":"router","asn":0,"port":0,"holdTime":0}`; err != nil || string(got) != want {

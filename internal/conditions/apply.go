@@ -38,9 +38,8 @@ func AddressesApply(vs *v1alpha1.VirtualServer, group int32, desired v1alpha1.Vi
 	return applyOf("VirtualServer", vs.ObjectMeta, &v1alpha1.VirtualServerStatus{Addresses: ofGroup(desired.Addresses, group)})
 }
 
-// Superseded reports whether a group's AddressesManager still owns fields. Earlier versions wrote
-// all addresses under that manager, so the reporter must release them with AddressesApply;
-// otherwise they could never be removed.
+// Superseded reports whether a group's AddressesManager still owns fields. A reporter that takes over
+// a group from another director must release them with AddressesApply; otherwise they could never be removed.
 func Superseded(cached *v1alpha1.VirtualServer, group int32) bool {
 	manager := AddressesManager(cached.Spec.DirectorPoolName, group)
 	return slices.ContainsFunc(cached.ManagedFields, func(entry metav1.ManagedFieldsEntry) bool { return entry.Manager == manager })

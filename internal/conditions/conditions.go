@@ -50,7 +50,7 @@ type conditionSet struct {
 func (s *conditionSet) set(kind string, status metav1.ConditionStatus, reason, message string) metav1.Condition {
 	condition := metav1.Condition{
 		Type: kind, Status: status, Reason: reason,
-		Message:            shorten(message, maxMessageLength),
+		Message:            abbreviate.Text(message, maxMessageLength),
 		ObservedGeneration: s.generation,
 		LastTransitionTime: seconds(s.now),
 	}
@@ -65,9 +65,6 @@ func (s *conditionSet) set(kind string, status metav1.ConditionStatus, reason, m
 func seconds(t time.Time) metav1.Time {
 	return metav1.NewTime(t.Truncate(time.Second))
 }
-
-// shorten truncates text to limit bytes at a character boundary.
-func shorten(text string, limit int) string { return abbreviate.Text(text, limit) }
 
 // joinLimited joins as many texts as fit in a display field, and appends the number of the rest.
 func joinLimited(texts []string, separator string) string {

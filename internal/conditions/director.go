@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 )
 
 // DirectorOutcome is the input for a Director's status.
@@ -139,6 +140,7 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 	bgpPeers := set.routing(in.Routing)
 	status := v1alpha1.DirectorStatus{
 		KubeProxyMode: kubeProxyMode(in),
+		// Release 0.9.0 disables these features in a pool with a director that does not list them.
 		Capabilities: []v1alpha1.Capability{
 			v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges, v1alpha1.CapabilityFailStatic, v1alpha1.CapabilityRoutePolicy,
 			v1alpha1.CapabilityEgress, v1alpha1.CapabilityReservedPorts, v1alpha1.CapabilityConnectionTransfer,
@@ -148,9 +150,9 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 		MAC:                  in.MAC,
 		SecondaryInterfaces:  in.Interfaces.Secondary,
 		BGPPeers:             bgpPeers,
-		Version:              shorten(in.Version, 64),
-		BootID:               shorten(in.BootID, 64),
-		KernelVersion:        shorten(in.KernelVersion, 64),
+		Version:              abbreviate.Text(in.Version, 64),
+		BootID:               abbreviate.Text(in.BootID, 64),
+		KernelVersion:        abbreviate.Text(in.KernelVersion, 64),
 		Schedulers:           slices.Compact(slices.Sorted(slices.Values(in.Schedulers))),
 		ConnectionTableSize:  in.ConnectionTableSize,
 		SyncPorts:            int32(in.Syncing.Ports),
@@ -235,7 +237,7 @@ func transitionOf(last *v1alpha1.DirectorTransition) *v1alpha1.DirectorTransitio
 		return nil
 	}
 	transition := *last.DeepCopy()
-	transition.Reason = shorten(transition.Reason, 256)
+	transition.Reason = abbreviate.Text(transition.Reason, 256)
 	transition.Time = seconds(transition.Time.Time)
 	return &transition
 }

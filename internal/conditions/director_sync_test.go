@@ -19,7 +19,7 @@ func TestFaultsOfRunningSyncDaemons(t *testing.T) {
 	}{
 		"equal ports":       {Syncing{Ports: 4, Peers: []SyncPeer{{Ports: 4, Source: ipv4, Forwards: true}}}, "True Synced", ""},
 		"more ports":        {Syncing{Ports: 8, Peers: []SyncPeer{{Ports: 4}}}, "True Synced", ""},
-		"an older peer":     {Syncing{Ports: 1, Peers: []SyncPeer{{Source: ipv4}}}, "True Synced", ""},
+		"no peer ports":     {Syncing{Ports: 1, Peers: []SyncPeer{{Source: ipv4}}}, "True Synced", ""},
 		"unknown own ports": {Syncing{Peers: []SyncPeer{{Ports: 4}}}, "True Synced", ""},
 		"fewer ports": {
 			Syncing{Ports: 1, Peers: []SyncPeer{{Node: "b", Ports: 2}, {Node: "c", Ports: 8}}},

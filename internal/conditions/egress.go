@@ -10,6 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
+	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 )
 
 // maxNodeEgress is the API's limit for a RealServerNode's reports, and for the pods and the message of each.
@@ -98,7 +99,7 @@ func limitEgress(reports []v1alpha1.NodeEgress) (kept []v1alpha1.NodeEgress) {
 		}
 		report.Pods = report.Pods[:min(len(report.Pods), maxNodeEgress)]
 		report.FinishingPods = report.FinishingPods[:min(len(report.FinishingPods), maxFinishingPods)]
-		report.Message = shorten(report.Message, maxNodeEgress)
+		report.Message = abbreviate.Text(report.Message, maxNodeEgress)
 		kept = append(kept, report)
 	}
 	return kept[:min(len(kept), maxNodeEgress)]

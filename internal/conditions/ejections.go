@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 )
 
 const ejectedPrefix = "ejected: new connections and a probe failed: "
@@ -29,5 +30,5 @@ func serversEjected(old, desired v1alpha1.VirtualServerStatus) []Event {
 	if len(messages) == 0 {
 		return nil
 	}
-	return []Event{{Warning, EventRealServerEjected, shorten(firstFew(messages), maxNoteLength)}}
+	return []Event{{Warning, EventRealServerEjected, abbreviate.Text(firstFew(messages), maxNoteLength)}}
 }

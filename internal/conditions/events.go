@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 )
 
 // EventType is the type of a Kubernetes Event.
@@ -72,7 +73,7 @@ func Events(old, desired v1alpha1.VirtualServerStatus) []Event {
 	}
 	events = append(events, handshakeEvents(old, desired)...)
 	if moved := moves(old, desired); len(moved) > 0 {
-		events = append(events, Event{Normal, EventDirectorChanged, shorten("the active director changed: "+firstFew(moved), maxNoteLength)})
+		events = append(events, Event{Normal, EventDirectorChanged, abbreviate.Text("the active director changed: "+firstFew(moved), maxNoteLength)})
 	}
 	return events
 }
@@ -98,7 +99,7 @@ func changed(old, desired v1alpha1.VirtualServerStatus, kind string) (metav1.Con
 }
 
 func conditionEvent(condition metav1.Condition) Event {
-	event := Event{Warning, condition.Reason, shorten(condition.Message, maxNoteLength)}
+	event := Event{Warning, condition.Reason, abbreviate.Text(condition.Message, maxNoteLength)}
 	if condition.Status == metav1.ConditionTrue && !warns(condition) {
 		event.Type = Normal
 	}
@@ -116,7 +117,7 @@ func warns(condition metav1.Condition) bool {
 }
 
 func quorumRegained(ready metav1.Condition) Event {
-	return Event{Normal, EventQuorumRegained, shorten("the quorum is regained: "+ready.Message, maxNoteLength)}
+	return Event{Normal, EventQuorumRegained, abbreviate.Text("the quorum is regained: "+ready.Message, maxNoteLength)}
 }
 
 // serversChanged compares the servers that the statuses list as down. If a list is full of such
@@ -183,7 +184,7 @@ func labels(servers []v1alpha1.RealServerStatus) []string {
 }
 
 func realServersDown(down []string, total int32) Event {
-	return Event{Warning, EventRealServersDown, shorten(countDown(down, total), maxNoteLength)}
+	return Event{Warning, EventRealServersDown, abbreviate.Text(countDown(down, total), maxNoteLength)}
 }
 
 func countDown(down []string, total int32) string {
@@ -200,7 +201,7 @@ func realServersUp(recovered, down []string, total int32) Event {
 	if len(down) > 0 {
 		message += "; " + countDown(down, total)
 	}
-	return Event{Normal, EventRealServersUp, shorten(message, maxNoteLength)}
+	return Event{Normal, EventRealServersUp, abbreviate.Text(message, maxNoteLength)}
 }
 
 // moves describes the addresses whose active director changed.

@@ -65,7 +65,9 @@ func TestRealServerNode(t *testing.T) {
 			Message: "2 of 3 pods lack a VIP: shop/web-2 (waiting for 192.168.11.200, fd00:11::200), " +
 				"shop/web-3 (setting arp_ignore of lo: permission denied)",
 		}},
-		Counts: &v1alpha1.RealServerNodeCounts{Pods: 3, Prepared: 1},
+		// Release 0.9.0 reads these during a rolling update.
+		Capabilities: []v1alpha1.Capability{"ServiceDNAT", "PortRanges", "DeliveryProbe"},
+		Counts:       &v1alpha1.RealServerNodeCounts{Pods: 3, Prepared: 1},
 		Pods: []v1alpha1.PreparedPod{
 			pod("1", "", "192.168.11.200", "fd00:11::200"),
 			pod("2", "waiting for 192.168.11.200, fd00:11::200"),

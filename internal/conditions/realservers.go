@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 )
 
 const (
@@ -107,7 +108,7 @@ func worstServers(in Outcome, entries []entry) []v1alpha1.RealServerStatus {
 func (e entry) status(in Outcome, before *v1alpha1.RealServerStatus) v1alpha1.RealServerStatus {
 	status := v1alpha1.RealServerStatus{
 		Address: e.id.Addr().String(), Port: int32(e.id.Port()), Weight: int32(e.server.weight), Pod: e.server.pod,
-		State: e.observed.state, Reason: shorten(e.observed.reason, maxReasonLength), Since: seconds(in.Now),
+		State: e.observed.state, Reason: abbreviate.Text(e.observed.reason, maxReasonLength), Since: seconds(in.Now),
 	}
 	if !e.observed.since.IsZero() {
 		status.Since = seconds(e.observed.since)

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
@@ -41,7 +42,7 @@ func nodeFilters(byVIP map[netip.Addr]telemetry.Filter) (list []v1alpha1.Reverse
 	filters := slices.SortedFunc(maps.Keys(groups), telemetry.Filter.Compare)
 	for _, filter := range filters[:min(len(filters), maxFilters)] {
 		list = append(list, v1alpha1.ReversePathFilter{
-			Message:   shorten(filter.Message, maxFilterMessage),
+			Message:   abbreviate.Text(filter.Message, maxFilterMessage),
 			Addresses: texts(sortedSet(groups[filter]), maxFilteredVIPs),
 			Reason:    FilterFailure(filter).Reason,
 		})

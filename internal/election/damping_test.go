@@ -65,7 +65,7 @@ type overload struct {
 }
 
 // run returns the moves of the Lease by reason, and the share of the time in which no process
-// answered for the VIPs. The first undamped nodes behave like a version without damping.
+// answered for the VIPs. Damping is disabled on the first undamped nodes.
 func (o overload) run(t *testing.T, seed uint64, undamped int) (moves map[Reason]int, unanswered float64) {
 	t.Helper()
 	const holds = 10 * time.Minute
@@ -115,10 +115,9 @@ func TestOverloadedDirectorsStopPassingTheLeaseAround(t *testing.T) {
 			t.Parallel()
 			for seed := range uint64(3) {
 				before, gapBefore := o.run(t, seed, o.nodes)
-				mixed, _ := o.run(t, seed, 1)
 				after, gapAfter := o.run(t, seed, 0)
-				t.Logf("seed %d: %d moves undamped %v, %d with one undamped director, %d damped %v; ARP unanswered %.0f%% and %.0f%% of the time",
-					seed, sum(before), before, sum(mixed), sum(after), after, 100*gapBefore, 100*gapAfter)
+				t.Logf("seed %d: %d moves undamped %v, %d damped %v; ARP unanswered %.0f%% and %.0f%% of the time",
+					seed, sum(before), before, sum(after), after, 100*gapBefore, 100*gapAfter)
 				if sum(before) <= o.maxMoves {
 					t.Errorf("seed %d: only %d moves without damping, so the scenario proves nothing", seed, sum(before))
 				}

@@ -24,7 +24,7 @@ const (
 	// requests.
 	RequestedByAnnotation = "lvs-operator.io/requested-by"
 	// RoutersLostAnnotation is the holder's epoch while no router replies to it, and gossip does not reach a
-	// candidate. Earlier versions keep the annotation when they acquire the Lease, so the epoch limits it to one holder.
+	// candidate. The epoch limits it to one holder.
 	RoutersLostAnnotation = "lvs-operator.io/routers-lost"
 )
 

@@ -57,7 +57,7 @@ func TestExcludingEveryNodeChangesNothing(t *testing.T) {
 		seed, nodes, groups := rapid.Uint64().Draw(t, "seed"), rapid.IntRange(2, 3).Draw(t, "nodes"), drawGroupCount(t)
 		plain, labeled := newWorld(seed, nodes, groups), newWorld(seed, nodes, groups)
 		for _, n := range labeled.nodes {
-			n.excluded, n.undamped = true, rapid.Bool().Draw(t, "earlier version")
+			n.excluded = true
 		}
 		plain.enableGossip()
 		labeled.enableGossip()

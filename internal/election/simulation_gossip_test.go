@@ -137,7 +137,7 @@ func (n *node) record() *record {
 	r := &record{limit: deathAfter + time.Duration(n.w.rand.Float64()*float64(deathAfter/4)), api: true, peer: Peer{
 		Node: n.name, Candidacy: Candidacy{
 			Candidate: n.candidate && !n.unfit, Impaired: n.impaired, Cordoned: n.cordoned,
-			Priority: n.priority, Excluded: n.excluded && !n.undamped,
+			Priority: n.priority, Excluded: n.excluded,
 		},
 	}}
 	r.retractions = n.host.retractions

@@ -20,7 +20,7 @@ type node struct {
 	cordoned           bool
 	excluded           bool
 	priority           int32
-	// undamped makes it behave like a version without Damping, which does not gossip excluded either.
+	// undamped disables Damping, as a control.
 	undamped bool
 	// impaired is the actual state, and reportedImpaired the state that peers see.
 	impaired, reportedImpaired bool

@@ -32,11 +32,11 @@ type HealthReport struct {
 	// Trailing zero bytes are omitted.
 	Down string
 	// Pods and PodsDown are the same for the pods that are reached through their nodes;
-	// Servers and Down count only these nodes. Pods is zero if the sender lists no pods, as
-	// earlier versions do. Down and PodsDown together have at most MaxServers bits.
+	// Servers and Down count only these nodes. Pods is zero if the sender lists no pods.
+	// Down and PodsDown together have at most MaxServers bits.
 	Pods     uint64
 	PodsDown string
-	// Table is a hash of the destinations and weights in the sender's kernel. Earlier versions send none.
+	// Table is a hash of the destinations and weights in the sender's kernel.
 	Table uint32
 }
 

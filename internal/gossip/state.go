@@ -47,7 +47,7 @@ type State struct {
 // Servers are the results of a director's probes of real servers.
 type Servers struct {
 	// Unserved lists the VIPs for which it reaches no real server: sorted and at most MaxUnserved. Nil means
-	// that it may be unable to serve any VIP, as from earlier versions.
+	// that it may be unable to serve any VIP, as while it starts, or if there are too many to list.
 	Unserved []AddressHash
 	// SilentHosts lists the hosts that have stopped answering its probes, and AnsweringHosts the SilentHosts
 	// of its peers that answer it. Each has at most MaxHosts entries.

@@ -118,7 +118,6 @@ func TestReachesRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Earlier versions ignore the field.
 	got, err := decodeState(encoded)
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
 		t.Errorf("decodeState(), %v (-want +got):\n%s", err, diff)

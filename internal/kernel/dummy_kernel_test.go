@@ -96,7 +96,7 @@ func TestVIPsOfANewNodeAreNotListedAsItsAddresses(t *testing.T) {
 func TestADeviceThatIsUpStaysUp(t *testing.T) {
 	l := newLab(t)
 	want := l.program(guarded, web4+web6)
-	l.director.Up(netstate.DummyLink) // An earlier version does that after a rollback.
+	l.director.Up(netstate.DummyLink) // Another program may do that.
 	l.wantForwarded(want)
 
 	t.Log("a new process starts")

@@ -87,10 +87,7 @@ func TestFailStaticAnswersRepeatedRequests(t *testing.T) {
 			t.Errorf("for %s, the membership in %s is %t", vip, group, joined)
 		}
 
-		s.Directors = []ethernet.MAC{r.mac}
-		r.must(tables.Install(s))
-		r.want("an earlier version's probe", request)
-		s.Directors, s.Routers = nil, vips
+		s.Routers = vips
 		r.must(tables.Install(s))
 		r.want("a request for a gateway", request, r.reply(s.MAC, ethernet.Router))
 

@@ -4,16 +4,12 @@ package kernel_test
 
 import (
 	"net"
-	"net/netip"
 	"slices"
 	"testing"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -72,59 +68,6 @@ func TestKernelAnswersForHiddenVIPs(t *testing.T) {
 	l.kernel = open(t, l.director)
 	l.program(unguarded, standbyVIPs)
 	l.wantResolved(false)
-}
-
-func TestGlobalVIPsAreConvertedWithoutLosingTheirRoute(t *testing.T) {
-	l := newLab(t)
-	l.director.SetSysctl("ipv6/conf/all/forwarding", "1")
-	l.director.Dummy(netstate.DummyLink)
-	l.director.Up(netstate.DummyLink)
-	// All releases have used these flags.
-	for prefix, flags := range map[string]int{vip4 + "/32": 0, vip6 + "/128": unix.IFA_F_NODAD} {
-		l.director.Address(netstate.DummyLink, prefix)
-		address := &netlink.Addr{IPNet: netdev.HostNet(netip.MustParsePrefix(prefix).Addr()), Flags: flags | unix.IFA_F_NOPREFIXROUTE}
-		if err := l.director.Links().AddrAdd(l.director.Link("eth0"), address); err != nil {
-			t.Fatal(err)
-		}
-	}
-	reconcile(t, l.kernel, kerneltest.Parse(t, standbyVIPs)) // This sets the source of the local route.
-	deleted := watchDeletedRoutes(t, l.director)
-
-	prepare(t, l.kernel, unguarded)
-	l.wantHidden()
-	if got := deleted(); slices.Contains(got, vip4+"/32") {
-		t.Errorf("the local routes %v were deleted, so packets were lost", got)
-	}
-	if _, err := l.kernel.Keys(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	wantState(t, l.kernel, kerneltest.Parse(t, loneVIPs))
-
-	reconcile(t, l.kernel, netstate.New())
-	if routes := l.director.LocalRoutes(netip.MustParseAddr(vip4)); len(routes) > 0 {
-		t.Errorf("the deleted VIP still has the routes %v", routes)
-	}
-}
-
-// watchDeletedRoutes returns a function that lists the destinations of the local routes deleted so far.
-func watchDeletedRoutes(t *testing.T, ns *netlab.NS) func() []string {
-	updates := make(chan netlink.RouteUpdate, 1000)
-	if err := ns.Do(func() error { return netlink.RouteSubscribe(updates, t.Context().Done()) }); err != nil {
-		t.Fatal(err)
-	}
-	return func() (deleted []string) {
-		const last = "198.51.100.1/32"
-		ns.Address("lo", last)
-		for update := range updates {
-			if update.Dst.String() == last {
-				break
-			}
-			if update.Type == unix.RTM_DELROUTE && update.Table == unix.RT_TABLE_LOCAL {
-				deleted = append(deleted, update.Dst.String())
-			}
-		}
-		return deleted
-	}
 }
 
 func TestRealServerHidesItsVIP(t *testing.T) {

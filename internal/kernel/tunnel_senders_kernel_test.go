@@ -12,8 +12,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 )
 
 // The addresses of a host on the node's network that is not a director.
@@ -104,25 +102,4 @@ func TestATunnelDeviceOfANetworkPluginKeepsItsOtherTraffic(t *testing.T) {
 			wantThroughTunnels(t, host, false, true)
 		})
 	}
-}
-
-// An earlier version left the devices up, with its record and without a filter.
-func TestAnUpgradedAgentFiltersTheDevicesOfItsPredecessor(t *testing.T) {
-	r := newRemote(t)
-	host := r.tunnelSender(t)
-	r.forward(t)
-	conn := dialNFT(t, r.node)
-	conn.DelTable(&nftables.Table{Name: "lvs-operator-tunnels", Family: nftables.TableFamilyINet})
-	flush(t, conn)
-	wantThroughTunnels(t, host, true, true)
-
-	upgraded, err := routetable.NewTunnelEnd(netns.Options{NetNS: r.node.Path(), StateDir: r.stateDir, Timeout: timeout})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = upgraded.Close() })
-	r.tunnels = upgraded
-	r.forward(t)
-	r.wantClientAnswered(t)
-	wantThroughTunnels(t, host, false, false)
 }

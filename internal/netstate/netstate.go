@@ -260,8 +260,7 @@ type Node struct {
 	Guard bool
 	// Timeouts of IPVS connections; zero fields are left as they are.
 	Timeouts Timeouts
-	// KeepTemplates keeps persistent clients with a destination that has weight 0. Version 0.7 rejects a
-	// checkpoint that has this key.
+	// KeepTemplates keeps persistent clients with a destination that has weight 0.
 	KeepTemplates bool `json:",omitempty"`
 	// Links are the sorted interfaces of local pods that are real servers. They must accept packets
 	// from a VIP. Missing interfaces are skipped.

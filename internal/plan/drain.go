@@ -144,7 +144,7 @@ func (e *evaluation) vacancyEnd(key netstate.DestinationKey) (time.Time, bool) {
 
 // VacancyEnd returns the time at which a destination that has lost its pods leaves the kernel, or false for any other.
 //
-// A new process cannot know which pods a removed destination had, and earlier versions reject a checkpoint with
+// A new process cannot know which pods a removed destination had, and release 0.9.0 rejects a checkpoint with
 // a new field. The kernel therefore holds this time, as an upper threshold that no connection count reaches.
 func VacancyEnd(destination netstate.Destination) (time.Time, bool) {
 	return time.Unix(int64(destination.Upper), 0), destination.Upper >= minVacancyEnd

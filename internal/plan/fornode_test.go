@@ -189,11 +189,12 @@ func TestNodeBehindRouterIsTunneled(t *testing.T) {
 		t.Errorf("nodes = %v, want only the adjacent node", desired.Nodes)
 	}
 	for key, checks := range desired.Checks {
-		want := health.Target{Type: health.RemoteNode, Addr: netip.MustParseAddr("192.168.12.31"), Port: 7960}
+		routed := netip.MustParseAddrPort("192.168.12.31:7960")
+		want := []health.Target{{Type: health.RemoteNode, Addr: routed.Addr(), Port: 7960, Server: routed}, {Type: health.Tunnel, Addr: routed.Addr()}}
 		if key.Addr == netip.MustParseAddr("10.244.2.5") {
-			want = health.Target{Type: health.Node, Addr: netip.MustParseAddr("192.168.11.32")}
+			want = []health.Target{{Type: health.Node, Addr: netip.MustParseAddr("192.168.11.32"), Server: netip.MustParseAddrPort("240.168.11.32:7960")}}
 		}
-		if len(checks) != 1 || checks[0].Probe.Target != want {
+		if !slices.EqualFunc(checks, want, func(c Check, target health.Target) bool { return c.Probe.Target == target }) {
 			t.Errorf("the node of %s is checked by %v, want %v", key.Addr, checks, want)
 		}
 	}

@@ -87,8 +87,8 @@ func TestStandbyMatchesActiveTableForDeliveredPods(t *testing.T) {
 
 func TestStandbyFollowsNodesWithoutUsablePodHealth(t *testing.T) {
 	for name, change := range map[string]func(*gossip.HealthReport){
-		"the active director is an earlier version": func(v *gossip.HealthReport) { v.Pods, v.PodsDown = 0, "" },
-		"the active director has other pods":        func(v *gossip.HealthReport) { v.Pods++ },
+		"the active director lists no pods":  func(v *gossip.HealthReport) { v.Pods, v.PodsDown = 0, "" },
+		"the active director has other pods": func(v *gossip.HealthReport) { v.Pods++ },
 	} {
 		d := podsOnNodes([]uint32{1, 1}, []uint32{1, 1}, []uint32{1, 1})
 		results := func(all ...health.Status) map[netip.Addr]health.Status {

@@ -39,9 +39,8 @@ type Probe struct {
 	// Firewall is the announcing director's own chain that appears to drop packets for the target.
 	Firewall *Chain `json:"firewall,omitempty"`
 	// FirewallFor is like Firewall for each of the request's Senders, with nil for an admitted one.
-	// Directors up to 0.6.0 omit it.
 	FirewallFor map[netip.Addr]*Chain `json:"firewallFor,omitempty"`
-	// Interfaces has the names of the director's interfaces by MAC address. Directors up to 0.6.0 omit it.
+	// Interfaces has the names of the director's interfaces by MAC address.
 	Interfaces map[string][]string `json:"interfaces,omitempty"`
 	// ReversePath is the director's own filter that drops traffic of the target.
 	ReversePath Filter `json:"reversePath,omitzero"`
@@ -76,11 +75,11 @@ type ServerProbe struct {
 	VIP       Reply `json:"vip,omitempty"`
 	OtherPort Reply `json:"otherPort,omitempty"`
 	// Tunnel is the reply to a probe through the tunnel to a node. Its rules answer with a reset, so a working
-	// tunnel yields Refused. It is omitted if clients have shown that only probes are lost, and by directors up to 0.8.0.
+	// tunnel yields Refused. It is omitted if clients have shown that only probes are lost.
 	Tunnel Reply `json:"tunnel,omitempty"`
 	// Routed counts the recent connections of clients outside the director's L2 network.
 	Routed Handshakes `json:"routed,omitzero"`
-	// OnLink counts those of the other clients, except directors. Directors up to 0.6.0 omit it.
+	// OnLink counts those of the other clients, except directors.
 	OnLink Handshakes `json:"onLink,omitzero"`
 }
 

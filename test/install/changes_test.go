@@ -133,8 +133,8 @@ func toleratesNoExecute(pod corev1.PodSpec, key string) bool {
 
 func TestUnchangedValuesAreNotRefused(t *testing.T) {
 	c := newCluster(t)
-	c.install(t, "--values", filepath.Join(root, "test/released/testdata/14dc05b5/every-value.yaml"),
-		"--set", "monitoring.podMonitor=false,monitoring.prometheusRule=false")
+	c.install(t, "--values", filepath.Join(root, "test/released/testdata/0.9.0/values/control-plane.yaml"),
+		"--set", "monitoring.podMonitor=false,monitoring.prometheusRule=false,services.internalClients=ClusterProxy,flowCache.enabled=true")
 	c.upgrade(t, "director.logLevel=warn", "")
 }
 

@@ -126,8 +126,8 @@ func TestLinksAndResourcesResolve(t *testing.T) {
 
 func TestNavigationListsEveryPage(t *testing.T) {
 	all := pages(t)
-	// The site's title links to the home page. changing-values.html only forwards the readers of released charts.
-	listed := []string{*base, *base + "reference/changing-values.html"}
+	// The site's title links to the home page.
+	listed := []string{*base}
 	for node := range byID(all[*base].document, "VPSidebarNav").Descendants() {
 		listed = append(listed, attribute(node, "href"))
 	}

@@ -178,17 +178,17 @@ spec:
               bootID:
                 description: |-
                   bootID identifies the boot of the node during which this status was written, like nodeInfo.bootID of a Node.
-                  After a reboot, the status is outdated until this field has changed. Directors of earlier versions omit it.
+                  After a reboot, the status is outdated until this field has changed.
                 maxLength: 64
                 type: string
               capabilities:
                 description: |-
-                  capabilities are the behaviors that this director's version supports. Agents enable a
-                  capability only when every live director lists it.
+                  capabilities are the behaviors that this director supports. Only ControlPlane depends on its
+                  settings. Version 0.9.0 disables the others unless every director lists them.
                 items:
                   description: |-
-                    Capability names a behavior that requires support from both directors and agents. Each lists its
-                    capabilities in its status, so that old and new versions agree during an upgrade.
+                    Capability names a behavior of a director or an agent. Each lists its capabilities in its status,
+                    because version 0.9.0 reads them during a rolling update, and disables what is missing.
                   maxLength: 63
                   minLength: 1
                   type: string
@@ -494,15 +494,14 @@ spec:
               syncPorts:
                 description: |-
                   syncPorts is the number of UDP ports that this director's sync daemons use, from the sysctl
-                  net.ipv4.vs.sync_ports. Directors of earlier versions omit it.
+                  net.ipv4.vs.sync_ports.
                 format: int32
                 maximum: 64
                 minimum: 1
                 type: integer
               version:
-                description: |-
-                  version is the version of the director's program, such as v0.4.0. Directors of earlier
-                  versions leave it empty.
+                description: version is the version of the director's program, such
+                  as v0.9.0.
                 maxLength: 64
                 type: string
             type: object

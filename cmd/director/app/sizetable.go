@@ -28,7 +28,7 @@ func sizeTable(args []string, stdout, stderr io.Writer) int {
 	f.Usage = func() {}
 	bits := f.Int("bits", ipvs.MaxTableBits, "the table gets 2^bits buckets")
 	dir := f.String("modprobe-dir", "/run/modprobe.d", "mount point of the node's /run/modprobe.d")
-	// A release without this command prints its version and succeeds, if this flag precedes the others.
+	// The chart of 0.9.0 passes this flag.
 	printsVersion := f.Bool("version", false, "print the version first")
 	switch err := f.Parse(args); {
 	case errors.Is(err, pflag.ErrHelp):

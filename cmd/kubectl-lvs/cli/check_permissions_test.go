@@ -64,7 +64,7 @@ func wantAllOK(t *testing.T, forbidden string) {
 	}
 }
 
-// Scripts require every result to be ok, and their accounts have only the permissions of earlier versions.
+// Scripts require every result to be ok, and their accounts often have few permissions.
 func TestCheckIsOKWithoutOptionalPermissions(t *testing.T) {
 	for name, forbidden := range map[string]string{
 		"an administrator": "", "no pods": "/api/v1/pods", "no pools": "/apis/lvs-operator.io/v1alpha1/directorpools",

@@ -105,9 +105,6 @@ func (c *capture) start(ctx context.Context, tunnel http.RoundTripper, pod *core
 		return nil
 	}
 	defer func() { _ = c.response.Body.Close() }()
-	if c.response.StatusCode == http.StatusNotFound {
-		return errors.New("is too old to trace")
-	}
 	text, _ := io.ReadAll(io.LimitReader(c.response.Body, 300)) // The refusal counts without its reason too.
 	return fmt.Errorf("refuses to trace: %s", strings.TrimSpace(string(text)))
 }

@@ -81,7 +81,7 @@ func TestTrace(t *testing.T) {
 	nest(0)
 
 	wantRefusal("refuses to trace: 192.0.2.2 is not configured on this node")(trace(t.Context(), "192.0.2.2", func(int) {}))
-	wantRefusal("is too old to trace")(tracing(t, http.NotFoundHandler())(t.Context(), vip, func(int) {}))
+	wantRefusal("refuses to trace: 404 page not found")(tracing(t, http.NotFoundHandler())(t.Context(), vip, func(int) {}))
 
 	// An interrupted plugin ends the capture.
 	ctx, interrupt := context.WithCancel(t.Context())

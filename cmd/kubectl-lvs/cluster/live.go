@@ -60,7 +60,7 @@ func (c *Client) Ports(ctx context.Context, s *State, from []Reporter, vip netip
 	return requestAll[[]telemetry.Port](ctx, c, s, from, request{http.MethodGet, telemetry.PortsPath, query, portsTimeout})
 }
 
-// Capacities requests the capacity of directors. Those of 0.5.0 and earlier report none.
+// Capacities requests the capacity of directors.
 func (c *Client) Capacities(ctx context.Context, s *State, from []Reporter) (_ map[Reporter]telemetry.Capacity, gaps []string) {
 	return requestAll[telemetry.Capacity](ctx, c, s, from, request{http.MethodGet, telemetry.CapacityPath, nil, portsTimeout})
 }
@@ -139,8 +139,6 @@ func (c *Client) send(ctx context.Context, pod *corev1.Pod, r request, result an
 	switch {
 	case err != nil:
 		return fmt.Errorf("did not respond: %w", err)
-	case response.StatusCode == http.StatusNotFound:
-		return errors.New("is too old to provide live data")
 	case response.StatusCode != http.StatusOK:
 		return fmt.Errorf("reports: %.300s", strings.TrimSpace(string(body)))
 	}

@@ -15,7 +15,7 @@ import (
 
 const upgradeEdge = "helm upgrade edge CHART --namespace lvs --reset-then-reuse-values --values FILE"
 
-var chartLabels = map[string]string{"helm.sh/chart": "lvs-operator-0.7.0", "app.kubernetes.io/instance": "edge"}
+var chartLabels = map[string]string{"helm.sh/chart": "lvs-operator-0.9.0", "app.kubernetes.io/instance": "edge"}
 
 func withPool(name string, labels map[string]string) change {
 	return func(s *site) {

@@ -20,7 +20,7 @@ func TestSecondInterface(t *testing.T) {
 			wantText:  "flush dev eth1.5 to",
 		},
 		{
-			name:      "an older director cannot tell whether the interface is its own",
+			name:      "a director that reports no interfaces may own the second MAC address",
 			changes:   []change{secondMACAnswers},
 			wantCause: "AddressConflict",
 			wantText:  "arp_ignore",

@@ -85,6 +85,7 @@ func TestRun(t *testing.T) {
 		w.state.Directors[0].Status.Conditions[0] = metav1.Condition{
 			Type: v1alpha1.ConditionAddressConflict, Reason: v1alpha1.ReasonAddressClaimed, Message: "another host (m) answers for " + vip + "; remove it",
 		}
+		w.state.Directors[0].Status.ConflictingAddresses = []string{vip}
 	}
 	for name, tc := range map[string]struct {
 		change func(*world)

@@ -150,7 +150,7 @@ func TestFirewallBySource(t *testing.T) {
 			wantUntestedStep: "firewall",
 		},
 		{
-			name:       "an older director that evaluates no sources names only the chain",
+			name:       "without a result for the source, only the chain is named",
 			changes:    []change{firewallAdmits(), fromOffice},
 			wantStatus: OK,
 			wantText:   "chain input",

@@ -74,11 +74,6 @@ func tunnelToNode(handshakes telemetry.Handshakes) func(*world) {
 	}
 }
 
-func olderDirectorIgnoresPolicy(w *world) {
-	w.state.Directors[0].Status.Conditions[0].Status = "False"
-	w.state.Directors[0].Status.Conditions[0].Reason = "OlderDirector"
-}
-
 func TestPolicyAndRacks(t *testing.T) {
 	onlyB := []string{"leaf-b"}
 	for name, tc := range map[string]struct {
@@ -156,11 +151,6 @@ func TestPolicyAndRacks(t *testing.T) {
 			changes:   []func(*world){twoRacks, serverDown("a", "NotAdjacent")},
 			wantCause: "NotAdjacent",
 			wantText:  "b in another rack",
-		},
-		"a policy that is not enforced causes a note": {
-			changes:    []func(*world){olderDirectorIgnoresPolicy},
-			wantStatus: OK,
-			wantText:   "OlderDirector",
 		},
 	} {
 		w := newRoutedWorld(tc.policy)

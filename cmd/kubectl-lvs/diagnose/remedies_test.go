@@ -76,17 +76,13 @@ func TestRemediesDoNotDependOnMessages(t *testing.T) {
 			server.Cause = v1alpha1.ReasonRepliesDropped
 			server.Command = "ufw route allow"
 		}, "RepliesDropped", "ufw route allow"},
-		"dropped replies in 0.3.0": {func(w *world, server *telemetry.Server) {
+		"dropped replies, with the command only in the reason": {func(w *world, server *telemetry.Server) {
 			w.vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodNAT
 			server.Reason = "RepliesDropped: chain x on node a drops replies; allow them: ufw route allow"
 		}, "RepliesDropped", "ufw route allow"},
 		"firewall": {func(w *world, _ *telemetry.Server) {
 			w.probes["b"].Through = telemetry.Silent
 			w.probes["a"].Firewall = &telemetry.Chain{Advice: reworded, Command: "ufw allow"}
-		}, "DroppedBeforeIPVS", "ufw allow"},
-		"firewall in 0.3.0": {func(w *world, _ *telemetry.Server) {
-			w.probes["b"].Through = telemetry.Silent
-			w.probes["a"].Firewall = &telemetry.Chain{Advice: "allow traffic to the VIPs on interface eth0: ufw allow"}
 		}, "DroppedBeforeIPVS", "ufw allow"},
 		"forwarding": {func(w *world, _ *telemetry.Server) {
 			w.vs.Status.Conditions[1] = metav1.Condition{Type: "Programmed", Status: "False", Reason: "ForwardingDisabled", Message: reworded}

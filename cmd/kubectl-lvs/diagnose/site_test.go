@@ -168,8 +168,8 @@ func agentGets(reply telemetry.Reply) change {
 	return func(s *site) { s.agent.Servers[0].Direct = reply }
 }
 
-// firewallAdmits gives the active director a firewall that drops all other sources. Without sources, it stands for
-// an older director, which reports the chain but evaluates no source.
+// firewallAdmits gives the active director a firewall that drops all other sources. Without sources, the
+// director reports the chain but evaluates no source.
 func firewallAdmits(sources ...string) change {
 	return func(s *site) {
 		s.probes["a"].Firewall = &telemetry.Chain{Name: "chain input", Command: "ufw allow"}

@@ -111,8 +111,8 @@ var broken = []decision{
 	row("a large upload", complete+"lb1 data in eth0 stalled=1500;", "failed PacketsTooLarge: transfer", ""),
 	row("a lost upload", complete, "failed PacketsTooLarge: transfer", "", onFlow(func(f *telemetry.Flow) { f.MissingBytes = 1448 })),
 	row("a forgotten connection", "lb1 data in eth0 stalled=80;", "failed TransferStalled: transfer", ""),
-	row("an older agent", sent, "failed NotLocated: into the client", "", timedOut, without("worker")),
-	row("an older director", "", "failed NotLocated: into the client", "", timedOut, without("lb1")),
+	row("a silent agent", sent, "failed NotLocated: into the client", "", timedOut, without("worker")),
+	row("a silent director", "", "failed NotLocated: into the client", "", timedOut, without("lb1")),
 	row("a flood", arrived, "failed NotLocated: into the client", "", timedOut, truncated("lb1")),
 	row("one of two flows", complete, "failed DroppedByNetwork: into worker", "1 of 2 flows", func(e *evidence) {
 		addFlow(e, netip.AddrPortFrom(e.client, 40001), sent)

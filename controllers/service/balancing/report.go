@@ -36,7 +36,7 @@ func (d *Declaration) Report(ctx context.Context, service *corev1.Service, serve
 	})
 	condition := d.condition(servers)
 	if condition.Reason == v1alpha1.ReasonBalancingApplied || condition.Reason == v1alpha1.ReasonBalancingIgnored {
-		if err := d.record(ctx, service); isRefusal(err) { // For example by the admission policy of an earlier version.
+		if err := d.record(ctx, service); isRefusal(err) { // For example by an admission policy of the cluster.
 			condition.Message += "; after a mistake, a new VirtualServer would lack these settings: " + err.Error()
 		} else if err != nil {
 			return nil, err

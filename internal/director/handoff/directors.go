@@ -83,8 +83,8 @@ func toGossip(macs []ethernet.MAC) []gossip.MAC {
 // UnawarePeer returns a live peer that reports a guard without this director's MAC address, or "".
 // That peer would treat forwarded packets as client traffic and send them back.
 //
-// A peer that reports no addresses does not count. It runs an older version, has too many to
-// report, or has just started and adds no marked service until it knows all directors.
+// A peer that reports no addresses does not count. It has too many to report, or has just
+// started and adds no marked service until it knows all directors.
 func UnawarePeer(view gossip.View, own net.HardwareAddr) string {
 	if len(own) != len(gossip.MAC{}) {
 		return ""
@@ -98,7 +98,7 @@ func UnawarePeer(view gossip.View, own net.HardwareAddr) string {
 }
 
 // UnawareOfLinks is UnawarePeer for all links, primary first. The others matter only to peers that
-// have secondary interfaces themselves; an older version would never learn their addresses.
+// have secondary interfaces themselves.
 func UnawareOfLinks(set peers.Set, links []state.Link) string {
 	view := set.Gossip
 	for i, link := range links {

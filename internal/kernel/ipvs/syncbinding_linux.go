@@ -57,7 +57,7 @@ func (s *Syncer) readLink(ctx context.Context, name string) (syncLink, error) {
 // usesIPv6 chooses the address family of the daemons. running is the group of those that run, if any,
 // and peers are the addresses that the other directors send from.
 //
-// IPv4 has priority, because it is all that earlier versions use. An address can be missing for a while,
+// IPv4 has priority, because all directors must choose the same family. An address can be missing for a while,
 // as during a DHCP outage. A director therefore stays with IPv4 as long as the rest of the pool does.
 func usesIPv6(link syncLink, running netip.Addr, peers []netip.Addr) bool {
 	peersUse4, peersUse6 := slices.ContainsFunc(peers, netip.Addr.Is4), slices.ContainsFunc(peers, netip.Addr.Is6)

@@ -21,7 +21,7 @@ var moduleDummy = kmod.Missing{Name: "dummy", Feature: "the device that holds th
 func (l *Links) EnsureDummy(up bool) error {
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name = netstate.DummyLink
-	// Cilium would ignore the addresses of a bridge. Released versions refuse a device of any other type than
+	// Cilium would ignore the addresses of a bridge. Release 0.9.0 refuses a device of any other type than
 	// dummy, however, so a bridge would break a rollback.
 	if err := l.Add(&netlink.Dummy{LinkAttrs: attrs}, moduleDummy); err != nil {
 		return err

@@ -62,7 +62,7 @@ func TestFailedRequestsOfVIPs(t *testing.T) {
 func TestFailedRequestsOfOneVIP(t *testing.T) {
 	faults.SweepAndUndo(t, func(n *faults.Node) (add, remove func() error) {
 		l := newLinks(n)
-		n.Must(HiddenAddress{Links: l, Addr: vip4}.Add(n.Link(netstate.DummyLink)))
+		n.Must(l.AddHidden(n.Link(netstate.DummyLink), vip4))
 		n.Must(l.deleteLocalRoutes(n.Link(netstate.DummyLink), vip4))
 		apply := func(verb netstate.Verb) func() error {
 			return func() error {
@@ -78,8 +78,7 @@ func TestFailedRequestsOfOneVIP(t *testing.T) {
 func TestFailedRequestsOfConversion(t *testing.T) {
 	faults.Sweep(t, func(n *faults.Node) func() error {
 		l := newLinks(n)
-		// Earlier versions added a global IPv4 address, and an IPv6 address instead of a proxy entry.
-		n.Must(netlink.AddrAdd(n.Link(netstate.DummyLink), &netlink.Addr{IPNet: HostNet(vip4)}))
+		// The VIP is an address of eth0, as while NDP proxying does not work there.
 		for _, link := range []string{netstate.DummyLink, "eth0"} {
 			n.Must(netlink.AddrAdd(n.Link(link), vipAddress(netstate.AddressKey{Link: link, Addr: vip6})))
 		}

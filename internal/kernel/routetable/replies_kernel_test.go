@@ -28,7 +28,7 @@ func TestOnlyOurRulesWithTheReplyMarkAreDeleted(t *testing.T) {
 	}
 	both := []int{netlink.FAMILY_V4, netlink.FAMILY_V6}
 	for _, family := range both {
-		// The rules of released versions.
+		// Our rules.
 		add(family, 7956, unix.RT_TABLE_MAIN, 0, unix.RTPROT_KERNEL)
 		add(family, 7957, 7957, -1, unix.RTPROT_KERNEL)
 		// The rules of other programs.

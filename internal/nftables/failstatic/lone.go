@@ -14,7 +14,7 @@ import (
 )
 
 // A director without a standby has nobody to wait for, so its kernel answers the first request. Only the
-// chains classify4 and classify6 lead to these rules. 0.6.0 replaces those chains, which disables them.
+// chains classify4 and classify6 lead to these rules.
 var (
 	// lone holds the VIPs that no other director could announce. They do not expire.
 	lone = set{name: "lone"}

@@ -36,9 +36,4 @@ func TestHidingRulesAreKeptUntilDirectorsAreKnown(t *testing.T) {
 			t.Errorf("chain %s does not keep the rules of an earlier process", name)
 		}
 	}
-	for _, chain := range table.Unused {
-		if chain.Name == formerMarkChain.Name {
-			t.Errorf("chain %s is deleted before its successor has rules", chain.Name)
-		}
-	}
 }

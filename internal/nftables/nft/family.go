@@ -60,7 +60,7 @@ func (f Family) NewSet(table *nftables.Table, name string, key nftables.SetDatat
 const maxVIPs = 98000
 
 // VIPSet returns the set for ToVIP and FromVIP. Its size makes it a plain hash table, which is several
-// times faster than a growing one. A set that an earlier version created keeps its kind.
+// times faster than a growing one.
 func (f Family) VIPSet(table *nftables.Table) *nftables.Set {
 	s := f.NewSet(table, "vips", f.AddressType)
 	s.Size = maxVIPs

@@ -24,7 +24,7 @@ func NewRule(comment string, parts ...Expr) Rule { return Rule{comment, All(part
 const maxCommentBytes = 116
 
 // userData encodes the comment with the rule's hash. Rules are compared by it, because the library
-// drops dup, socket and rt when it reads them, and because earlier versions compare comments too.
+// drops dup, socket and rt when it reads them.
 func (r Rule) userData() []byte {
 	text := r.Comment[:min(len(r.Comment), maxCommentBytes)]
 	return userdata.AppendString(nil, userdata.TypeComment, text+" ["+r.Hash()+"]")

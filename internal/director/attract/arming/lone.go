@@ -65,7 +65,7 @@ func (s Status) Or(other Status) Status {
 
 // Copies decides which VIPs are also addresses of the announcement interface. Other programs can take such a
 // copy for the node's address, so it only stands in for rules that are unavailable. It is never used with Talos
-// or Cilium, or if a range is only for BGP. An earlier version's copies stay until the rules answer.
+// or Cilium, or if a range is only for BGP. Existing copies stay until the rules answer.
 func Copies(view *state.View, set peers.Set, rules Status) programmer.KernelAnswers {
 	groups := loneGroupsOf(view, set)
 	copies := programmer.KernelAnswers{Groups: len(view.Groups), Decided: groups.off, Unconfigured: unconfigured(view.Links)}

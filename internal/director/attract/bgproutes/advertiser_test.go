@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -256,8 +255,7 @@ func TestDampedRouteIsReportedUntilItReturns(t *testing.T) {
 	})
 }
 
-// A director of an earlier version ignores these settings, and would attract traffic that the pool forbids.
-func TestStatusNamesTheDirectorsThatIgnoreTheRoutePolicy(t *testing.T) {
+func TestStatusReportsTheRoutePolicy(t *testing.T) {
 	for name, tc := range map[string]struct {
 		settings bgp.Settings
 		want     bool
@@ -268,13 +266,10 @@ func TestStatusNamesTheDirectorsThatIgnoreTheRoutePolicy(t *testing.T) {
 		"ranges":      {settings: bgp.Settings{Ranges: []bgp.Range{{}}}, want: true},
 	} {
 		withRouter(t, func(t *testing.T, r *router) {
-			r.env.Peers = func() peers.Set {
-				return peers.Set{List: []peers.Peer{{Node: "lb-2"}, {Node: "lb-3", LacksRoutePolicy: true}}}
-			}
 			r.env.Update(func(v *state.View) { v.Pool.BGP = &tc.settings })
 			r.recheck()
-			if status := r.a.Status(); status.HasPolicy != tc.want || !slices.Equal(status.Older, []string{"lb-3"}) {
-				t.Errorf("%s: HasPolicy = %t and Older = %v, want %t and lb-3", name, status.HasPolicy, status.Older, tc.want)
+			if status := r.a.Status(); status.HasPolicy != tc.want {
+				t.Errorf("%s: HasPolicy = %t, want %t", name, status.HasPolicy, tc.want)
 			}
 		})
 	}

@@ -37,7 +37,6 @@ func (n *fakeNetwork) check(t *testing.T, target health.Target) string {
 
 func TestChecks(t *testing.T) {
 	host := health.Target{Type: health.Node, Addr: worker, Port: 80}
-	earlierAgent := health.Target{Type: health.Node, Addr: worker}
 	remote := health.Target{Type: health.RemoteNode, Addr: routedHost, Port: 7960, Server: netip.AddrPortFrom(routedHost, 7960)}
 	// In each phase, the host has a behavior for some seconds. Then the check has a result.
 	type phases []struct {
@@ -64,7 +63,6 @@ func TestChecks(t *testing.T) {
 			node, healthy, phases{{onlyARP, 5, suspect}, {onlyARP.renewing(), 3, passes}, {onlyARP, 16, suspect}},
 		},
 		"the director's link fails":        {node, healthy, phases{{behavior{linkDown: true}, 1, inconclusive}}},
-		"an agent of an earlier version":   {earlierAgent, blocksTCP, phases{{onlyARP, 2, suspect}, {blocksTCP, 1, passes}}},
 		"a host dies":                      {host, healthy, phases{{onlyARP, 1.5, suspect}, {dead, 2, suspect}, {blocksTCP, 1, passes}}},
 		"a host blocks ICMP, and dies":     {host, healthy, phases{{blocksICMP, 9, passes}, {onlyARP, 2, suspect}}},
 		"a routed node reboots":            {remote, healthy, phases{{dead, 0.5, suspect}, {rebooted, 1, fails}, {healthy, 0.5, passes}}},

@@ -94,7 +94,7 @@ func TestPeerOfAnEarlierVersionIsNoSuccessor(t *testing.T) {
 		pair := newPair()
 		pair[0].hosts = [2]Reach{absent, alive}
 		pair[1].hosts = [2]Reach{alive, alive}
-		// The peer reaches all hosts, but a director of an earlier version does not publish that.
+		// The peer reaches all hosts, but has not published that.
 		pair[1].cfg.Publish = func(func(*gossip.State)) {}
 		if got := run(pair, time.Minute); got.HeldDown {
 			t.Errorf("result = %+v, want none", got)

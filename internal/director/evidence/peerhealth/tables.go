@@ -14,7 +14,7 @@ const differenceGrace = 10 * time.Second
 // differences holds since when the table of each service has differed from its leader's.
 type differences map[gossip.Service]time.Time
 
-// next compares this director's tables with the leaders' reports. Earlier versions report no table.
+// next compares this director's tables with the leaders' reports.
 func (d differences) next(own []gossip.HealthReport, leaders map[gossip.Service]report, now time.Time) differences {
 	next := differences{}
 	for _, r := range own {

@@ -49,7 +49,7 @@ func (p *Prober) connect(ctx context.Context, peer peers.Peer) (replied *atomic.
 	return replied
 }
 
-// connectToGossip completes an attempt that has begun. Earlier versions warn of a connection that is closed without a label.
+// connectToGossip completes an attempt that has begun. The peer warns of a connection that is closed without a label.
 func (dial Dial) connectToGossip(ctx context.Context, to netip.AddrPort, pool string) error {
 	if err := ctx.Err(); err != nil {
 		return err

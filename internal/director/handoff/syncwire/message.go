@@ -29,7 +29,7 @@ const (
 	maxSize = 1232
 )
 
-// noteTag has zeros where a record has its size, so that version 0.7.0 takes it for the end of the message.
+// noteTag has zeros where a record has its size, so that it cannot be mistaken for a record.
 var noteTag = []byte{'L', 'V', 0, 0}
 
 // Message is one datagram. Kernels apply its Records, and ignore its Note.
