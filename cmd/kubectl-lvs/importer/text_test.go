@@ -31,19 +31,22 @@ func asUTF16(order binary.ByteOrder) func(string) string {
 
 func TestFilesAsPeopleSaveThem(t *testing.T) {
 	for variant, change := range map[string]func(string) string{
-		"CRLF":                        replace("\n", "\r\n"),
-		"CRLF without the final LF":   replace(`(?m)$`, "\r"),
-		"BOM":                         replace("^\ufeff?", "\ufeff"),
-		"UTF-16LE":                    asUTF16(binary.LittleEndian),
-		"UTF-16BE":                    asUTF16(binary.BigEndian),
-		"no final newline":            strings.TrimSpace,
-		"UTF-8 comments":              replace(`(?m)(\w)$`, "$1 # 权重 “{"),
-		"GBK comments":                replace(`(?m)(\w)$`, "$1 # \xc8\xa8\xd6\xd8\x81{\x81\\"),
-		"Latin-1 comments":            replace(`(?m)(\w)$`, "$1 # f\xfcr \x93B\xfcro\x94 caf\xe9"),
-		"layout: typographic quotes":  replace(`(?m)^([^"\n]*)"([^"\n]*)"$`, "$1“$2”"),
-		"layout: no-break spaces":     replace("  ", "\u00a0\u00a0"),
-		"layout: no indentation":      replace(`(?m)^[ \t]+`, ""),
-		"layout: braces after values": replace(`(\w)\s+([{}]\n)`, "$1$2"),
+		"CRLF":                         replace("\n", "\r\n"),
+		"CRLF without the final LF":    replace(`(?m)$`, "\r"),
+		"BOM":                          replace("^\ufeff?", "\ufeff"),
+		"UTF-16LE":                     asUTF16(binary.LittleEndian),
+		"UTF-16BE":                     asUTF16(binary.BigEndian),
+		"no final newline":             strings.TrimSpace,
+		"UTF-8 comments":               replace(`(?m)(\w)$`, "$1 # 权重 “{"),
+		"GBK comments":                 replace(`(?m)(\w)$`, "$1 # \xc8\xa8\xd6\xd8\xc2\x85\x81{\x81\\"),
+		"Latin-1 comments":             replace(`(?m)(\w)$`, "$1 # f\xfcr \x93B\xfcro\x94 caf\xe9"),
+		"Shift-JIS comments":           replace(`(?m)(\w)$`, "$1 # \x82\xd0\x82\xc6\x82\xc2\x82\xcc"),
+		"BOM and a Latin-1 comment":    func(text string) string { return replace("^\ufeff?", "\ufeff")(text) + "\n# f\xfcr\n" },
+		"concatenated files with BOMs": replace("(?m)^---\n", "---\n\ufeff"),
+		"layout: typographic quotes":   replace(`(?m)^([^"\n]*)"([^"\n]*)"$`, "$1“$2”"),
+		"layout: no-break spaces":      replace("  ", "\u00a0\u00a0"),
+		"layout: no indentation":       replace(`(?m)^[ \t]+`, ""),
+		"layout: braces after values":  replace(`(\w)\s+([{}]\n)`, "$1$2"),
 	} {
 		for _, name := range examples {
 			if (strings.HasPrefix(name, "metallb") || strings.HasPrefix(name, "kube-vip")) && strings.HasPrefix(variant, "layout") {
@@ -80,6 +83,20 @@ func TestTypographyInAValidManifest(t *testing.T) {
 			}
 			expect(t, result, 0, `- 192.0.2.8/30`)
 		})
+	}
+}
+
+func TestTypographyInAnUnrelatedObject(t *testing.T) {
+	const configMap = "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: site}\ndata:\n  title: «Bonjour»\n"
+	if _, err := importertest.Import(addressPool + object("L2Advertisement", "") + configMap); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestLegacyTextInACommentOfLdirectord(t *testing.T) {
+	result, err := importertest.Import("virtual=192.0.2.1:80\n\treal=192.0.2.5 gate\n\tcomment=B\xfcro\n")
+	if err != nil || result.Report.Count(source.Error) > 0 {
+		t.Errorf("Import() = %v, %v, want no error", result, err)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 // ToJSON converts YAML. It leaves JSON as it is, because the YAML parser rejects some of its escapes and tabs.
 func ToJSON(text string) ([]byte, error) {
+	text = strings.TrimPrefix(text, "\ufeff") // JSON from a file can start with a byte order mark.
 	if json.Valid([]byte(text)) {
 		return []byte(text), nil
 	}

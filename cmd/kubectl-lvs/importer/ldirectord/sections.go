@@ -41,7 +41,9 @@ func parse(file source.File, report source.Report) (services []*section, all []*
 		if strings.TrimSpace(line) == "" {
 			continue
 		}
-		report.CheckEncoding(at, line)
+		if !strings.HasPrefix(strings.TrimSpace(line), "comment") {
+			report.CheckEncoding(at, line)
+		}
 		d := parseDirective(at, line, report)
 		indent := len(line) - len(strings.TrimLeft(line, " \t"))
 		all, indented = append(all, d), indented || indent > headerIndent

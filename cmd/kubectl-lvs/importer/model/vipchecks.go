@@ -25,8 +25,7 @@ func (b *floatingBuilder) vipCheck(t Tracker) Check {
 // reportCheckedAddress says where a program must listen to pass a check, which the files do not reveal.
 func (b *floatingBuilder) reportCheckedAddress(check Check) {
 	if check.Type == v1alpha1.HealthCheckVIP {
-		b.Warnf(check.Pos, "a check of type VIP needs version 0.7; on a host that is a director, "+
-			"port %d must also answer on the host's own address", check.Port)
+		b.Warnf(check.Pos, "on a host that is a director, port %d must also answer on the host's own address", check.Port)
 	}
 	if check.Type == v1alpha1.HealthCheckTCP {
 		b.Warnf(check.Pos, "directors check port %d on each host's own address, which fails if the program binds only the VIP; "+
