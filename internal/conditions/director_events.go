@@ -25,8 +25,7 @@ func DirectorEvent(before *metav1.Condition, now metav1.Condition) Event {
 		}
 		return Event{}
 	case v1alpha1.ConditionReady, v1alpha1.ConditionIPVSAvailable, v1alpha1.ConditionAnnouncementsSeen,
-		v1alpha1.ConditionInterfacesReady, v1alpha1.ConditionGatewaysReady, v1alpha1.ConditionRoutesAdvertised, v1alpha1.ConditionTablesMatch,
-		v1alpha1.ConditionRoutePolicyEnforced:
+		v1alpha1.ConditionInterfacesReady, v1alpha1.ConditionGatewaysReady, v1alpha1.ConditionRoutesAdvertised, v1alpha1.ConditionTablesMatch:
 	default:
 		return Event{}
 	}

@@ -89,3 +89,13 @@ func TestCordonedHolderHandsOverUnlessThatLosesConnections(t *testing.T) {
 		}
 	}
 }
+
+// A director that has restarted without the API server has not read its Node.
+func TestGossipDoesNotClearAnExclusion(t *testing.T) {
+	var tracker peerTracker
+	tracker.update("a", []PeerReport{{Peer: Peer{Node: "b", Candidacy: Candidacy{Candidate: true}}, LastSeen: at(0)}})
+	merged := tracker.merge([]Peer{{Node: "b", Candidacy: Candidacy{Excluded: true}}}, true)
+	if want := (Candidacy{Candidate: true, Excluded: true}); merged[0].Candidacy != want {
+		t.Errorf("the candidacy is %+v, want %+v", merged[0].Candidacy, want)
+	}
+}
