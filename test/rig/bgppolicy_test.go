@@ -14,7 +14,6 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
-	"github.com/lvs-operator/lvs-operator/hack/rig/objects"
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
 )
 
@@ -75,14 +74,6 @@ func TestBGPPolicy(t *testing.T) {
 		awaitOutput(t, 0, network.Client, rigtest.BIRDScript(network.Client, "show route"), spreadVIP, false)
 	})
 	t.Run("withdrawal", s.withdraws)
-	t.Run("an older director", func(t *testing.T) {
-		node.AwaitCondition(t, v1alpha1.ConditionRoutePolicyEnforced, v1alpha1.ReasonEnforced)
-		older := s.AddNode(t, network.Director(2), map[string]string{objects.DirectorLabel: "true"})
-		older.Director.Program = rigtest.Version03(t, "director")
-		older.Director.Start(t)
-		wantMentions(t, node.AwaitCondition(t, v1alpha1.ConditionRoutePolicyEnforced, v1alpha1.ReasonOlderDirector), older.Name)
-		awaitSecondRouter(t, spreadVIP, true)
-	})
 }
 
 func (s bgpSite) withdraws(t *testing.T) {

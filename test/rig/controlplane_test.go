@@ -234,13 +234,7 @@ func (c *controlPlane) deleteVIP(t *testing.T) (create func()) {
 // roll replaces the programs of one node after the other, and checks that the VIP's clients do not notice.
 func (c *controlPlane) roll(t *testing.T, director, agent string) {
 	t.Helper()
-	// A director only warms up beside one whose version cannot transfer its connections.
-	awaitWarm := func() {
-		for _, node := range c.Directors {
-			node.AwaitCondition(t, v1alpha1.ConditionConnectionsSynced, v1alpha1.ReasonSynced, v1alpha1.ReasonWarmedUp)
-		}
-	}
-	awaitWarm()
+	c.awaitSynced(t)
 	failing, survived := c.observe(t, apiEndpoint, func() {
 		for _, node := range c.Directors {
 			node.Director.Program = director
@@ -250,7 +244,7 @@ func (c *controlPlane) roll(t *testing.T, director, agent string) {
 				daemon.AwaitReady(t)
 			}
 			c.AwaitCandidates(t)
-			awaitWarm()
+			c.awaitSynced(t)
 		}
 	})
 	if failing > 0 || slices.Contains(slices.Collect(maps.Values(survived)), false) {
@@ -282,24 +276,6 @@ func TestControlPlaneHandovers(t *testing.T) {
 		director, agent := c.Directors[0].Director.Program, c.Directors[0].Agent.Program
 		c.roll(t, rigtest.Previous(t, "director"), rigtest.Previous(t, "realserver"))
 		c.roll(t, director, agent)
-	})
-
-	t.Run("rollback to 0.3.0", func(t *testing.T) {
-		for _, node := range c.Directors {
-			node.Director.Program = rigtest.Version03(t, "director")
-			node.Agent.Program = rigtest.Version03(t, "realserver")
-			// That version uses the Service kubernetes.
-			rigtest.Sh(t, node.Name, "ip rule del to "+network.ControlPlane+" prohibit")
-			for _, daemon := range []*rigtest.Daemon{node.Director, node.Agent} {
-				daemon.Flags = nil
-				daemon.Replace(t)
-				daemon.AwaitReady(t)
-			}
-		}
-		c.deleteVIP(t)
-		awaitAPI(t, network.Client, c.Directors[1].IP()+":6443")
-		rigtest.Sh(t, first, "ip address add "+temporaryVIP)
-		awaitAPI(t, network.Client, apiEndpoint)
 	})
 }
 

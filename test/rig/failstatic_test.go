@@ -8,7 +8,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
@@ -76,16 +75,4 @@ func TestFailStatic(t *testing.T) {
 		awaitOutput(t, time.Minute, first.Name, armedVIPs, vip, true)
 		wantAnnouncer(t, first)
 	})
-	t.Run("a director of an earlier version disarms the kernel", func(t *testing.T) {
-		p.addOldDirectorObject(t)
-		awaitOutput(t, 10*time.Second, first.Name, armedVIPs, "table", false)
-	})
-}
-
-// addOldDirectorObject adds a Director of 0.3.0, which could not remove the fail-static rules.
-func (p pool) addOldDirectorObject(t *testing.T) {
-	t.Helper()
-	old := &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: "old"}, Spec: v1alpha1.DirectorSpec{NodeName: "old", DirectorPoolName: "default"}}
-	p.Create(t, old)
-	rigtest.Must(t, p.API.Status().Patch(t.Context(), old, client.RawPatch("application/merge-patch+json", []byte(`{"status":{"version":"2726f18"}}`))))
 }

@@ -15,15 +15,12 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/hack/load"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 	"github.com/lvs-operator/lvs-operator/hack/rig/objects"
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/undo"
-	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
 const (
@@ -166,32 +163,6 @@ func TestIPv6OnlyDirectors(t *testing.T) {
 		standby.Unlabel(t, objects.DirectorLabel)
 		awaitOutput(t, time.Minute, standby.Name, "ipvsadm -L --daemon; nft list ruleset", syncGroup6, false)
 	})
-}
-
-// Version 0.6.0 cannot read an IPv6 group, and takes the daemons for those of another program.
-func TestRollbackOfIPv6OnlyDirectors(t *testing.T) {
-	rigtest.Long(t)
-	previous := rigtest.Previous(t, "0.6.0/director")
-	p, _ := newIPv6Pair(t)
-	p.awaitSynced(t)
-	active, standby := p.roles(t)
-	stop := rigtest.Traffic(t, network.Client, load.Options{Address: rigtest.HTTP(webVIP6), Rate: 5})
-	standby.Director.Program = previous
-	standby.Director.Replace(t)
-	p.AwaitCandidates(t)
-	wantNoFailures(t, stop())
-	time.Sleep(programmer.AuditInterval)
-	t.Log(meta.FindStatusCondition(standby.DirectorStatus(t).Conditions, v1alpha1.ConditionConnectionsSynced))
-	wantSyncOnlyFrom(t, standby, active, 1000)
-
-	standby.Director.Program = ""
-	standby.Director.Replace(t)
-	p.awaitSynced(t)
-	p.AwaitCandidates(t)
-	wantAllAlive := p.holdSynced(t, webVIP6)
-	active.PowerOff(t)
-	p.AwaitHolder(t, standby)
-	wantAllAlive()
 }
 
 // A standby loses its IPv4 address, restarts, reboots without it, becomes active, and gets it back.

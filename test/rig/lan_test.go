@@ -109,20 +109,23 @@ func movesAwayFromFirewall(t *testing.T, p pool) {
 }
 
 // TestJoinBesideDeadProcess shrinks a pair to one director, whose kernel then answers for the VIPs.
-// The second director joins again while the first one's process is dead. Beside a director of 0.3.0, that kernel has
+// The second director joins again while the first one's process is dead. Without the guard, that kernel has
 // copies of the VIPs instead of rules, and cannot yield.
 func TestJoinBesideDeadProcess(t *testing.T) {
 	rigtest.Long(t)
 	p := newPair(t)
-	p.addOldDirectorObject(t)
+	p.PatchPool(t, `{"spec":{"guard":"Disabled"}}`)
 	first, second := p.Directors[0], p.Directors[1]
 	second.Unlabel(t, objects.DirectorLabel)
 	second.Director.Stop(t)
 	p.AwaitHolder(t, first)
 	first.AwaitCondition(t, v1alpha1.ConditionKernelAnswers, v1alpha1.ReasonAlone)
+	awaitCopies(t, first, true)
 	p.wantNoLoss(t, func() {
 		first.Director.Kill(t)
 		rigtest.Must(t, p.API.SetNodeReady(t.Context(), first.Name, corev1.ConditionUnknown))
+		// The second director needs the guard to relay the connections that only the first one knows.
+		p.PatchPool(t, `{"spec":{"guard":"Enabled"}}`)
 		second.Label(t, objects.DirectorLabel, "true")
 		second.Director.Start(t)
 		p.AwaitHolder(t, second)

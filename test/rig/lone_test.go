@@ -25,14 +25,11 @@ const (
 
 var loneVIPs = []string{webVIP, webVIP6}
 
-// newLoneDirector serves a VIP of each family. An empty program is the current version.
-func newLoneDirector(t *testing.T, program string) (pool, *rigtest.Node) {
+// newLoneDirector serves a VIP of each family.
+func newLoneDirector(t *testing.T) (pool, *rigtest.Node) {
 	t.Helper()
 	p := pool{rigtest.New(t)}
-	node := p.AddNode(t, network.Director(1), map[string]string{objects.DirectorLabel: "true"})
-	p.Directors = append(p.Directors, node)
-	node.Director.Program = program
-	node.Director.Start(t)
+	node := p.AddDirector(t)
 	p.Serve(t, rigtest.Web("web", webVIP, func(spec *spec) {
 		spec.Ports = append(spec.Ports, v1alpha1.Port{Name: "udp", Port: 80, Protocol: v1alpha1.ProtocolUDP})
 	}), rigtest.Web("web-ipv6", webVIP6))
@@ -83,7 +80,7 @@ func announceFrom(t *testing.T, host, address string) {
 // TestLoneKernel requires answers to first requests without a process, and without a VIP on the node's interface.
 func TestLoneKernel(t *testing.T) {
 	rigtest.Long(t)
-	p, node := newLoneDirector(t, "")
+	p, node := newLoneDirector(t)
 	awaitCopies(t, node, false)
 	node.Director.AwaitMetric(t, 5*time.Second, "lvs_director_kernel_answers", 1)
 
@@ -119,41 +116,6 @@ func TestLoneKernel(t *testing.T) {
 	for version, vip := range map[string]string{"4": webVIP, "6": webVIP6} {
 		awaitOutput(t, 10*time.Second, node.Name, "nft list set netdev lvs-operator-failstatic-eth0 lone"+version, vip, false)
 	}
-	awaitOnlyResponder(t, webVIP, second)
-}
-
-// TestLoneDirectorChangesVersion upgrades the only director and rolls it back, while clients keep resolving the VIPs.
-// 0.6.0 is the last version that copies them to the announcement interface.
-func TestLoneDirectorChangesVersion(t *testing.T) {
-	rigtest.Long(t)
-	previous := rigtest.Previous(t, "0.6.0/director")
-	p, node := newLoneDirector(t, previous)
-	replaceWith := func(program string, hasCopies bool) {
-		t.Helper()
-		wantUninterrupted(t, webVIP, func() {
-			node.Director.Stop(t)
-			rigtest.Sh(t, network.Router, "ip neigh flush dev eth0")
-			node.Director.Program = program
-			node.Director.Start(t)
-			node.Director.AwaitReady(t)
-			awaitCopies(t, node, hasCopies)
-		})
-		node.Director.Kill(t)
-		wantFirstRequestsAnswered(t)
-		node.Director.Start(t)
-		node.Director.AwaitReady(t)
-	}
-	awaitCopies(t, node, true)
-	replaceWith("", false)
-	replaceWith(previous, true)
-
-	t.Log("the earlier version has disarmed the rules, and hands over")
-	awaitOutput(t, 0, node.Name, armedVIPs, "jump lone", false)
-	second := p.AddDirector(t)
-	p.AwaitCandidates(t)
-	node.Cordon(t, true)
-	p.AwaitHolder(t, second)
-	awaitOutput(t, 10*time.Second, node.Name, armedVIPs, "table", false)
 	awaitOnlyResponder(t, webVIP, second)
 }
 

@@ -30,7 +30,7 @@ func stableAddress(prefix, node int) string {
 }
 
 // newHomeSite calls prepare for each node before its programs start.
-func newHomeSite(t *testing.T, prepare func(int, *rigtest.Node)) homeSite {
+func newHomeSite(t *testing.T, prepare func(*rigtest.Node)) homeSite {
 	t.Helper()
 	s := homeSite{pool: pool{rigtest.New(t, quickSync)}}
 	for i, host := range []network.Host{network.Director(1), network.Director(2), network.Worker(1)} {
@@ -42,7 +42,7 @@ func newHomeSite(t *testing.T, prepare func(int, *rigtest.Node)) homeSite {
 		node := s.AddNode(t, host, labels)
 		node.AddDualStackPod(t, fmt.Sprintf("web-%d", i), appLabels)
 		ipOn(t, node.Name, "address change "+stableAddress(1, i)+" dev eth0 valid_lft 7200 preferred_lft 3600")
-		prepare(i, node)
+		prepare(node)
 		node.Agent.Start(t)
 		s.nodes = append(s.nodes, node)
 	}
@@ -115,7 +115,7 @@ func (s homeSite) replace(nodes ...*rigtest.Node) func(*testing.T) {
 
 func TestUnrelatedAddressesEndNoConnection(t *testing.T) {
 	rigtest.Long(t)
-	s := newHomeSite(t, func(int, *rigtest.Node) {})
+	s := newHomeSite(t, func(*rigtest.Node) {})
 	const floating = "192.168.11.5/24 dev eth0"
 	director, worker := s.nodes[0].Name, s.nodes[2].Name
 	s.survives(t, "keepalived's address comes and moves",
@@ -145,21 +145,19 @@ func TestUnrelatedAddressesEndNoConnection(t *testing.T) {
 		s.onAll(func(node int) string { return "ip address add " + stableAddress(2, node) + " dev eth0" }),
 		s.onAll(func(node int) string { return "ip address del " + stableAddress(1, node) + " dev eth0" }))
 
-	// A process without a record of the previous choice would prefer these addresses.
 	s.survives(t, "lower permanent addresses come, and all processes restart",
-		s.onAll(func(node int) string {
-			return fmt.Sprintf("ip address add fd00:11::a%d/64 dev eth0 && ip address add 2001:db8:2::a%[1]d/64 dev eth0", node)
-		}),
-		s.replace(s.nodes[2], s.nodes[0], s.nodes[1]))
+		s.onAll(addLowerAddresses), s.replace(s.nodes[2], s.nodes[0], s.nodes[1]))
 }
 
-// Versions up to 0.8.0 choose the lowest addresses, which here are secondary or have the provider's prefix.
+// addLowerAddresses returns a script that adds addresses which a process would prefer without a record of the previous choice.
+func addLowerAddresses(node int) string {
+	return fmt.Sprintf("ip address add fd00:11::a%d/64 dev eth0 && ip address add 2001:db8:2::a%[1]d/64 dev eth0", node)
+}
+
+// The current programs must read the choice that those of the last release have recorded.
 func TestUpgradeKeepsTheChosenAddresses(t *testing.T) {
 	rigtest.Long(t)
 	director, agent := rigtest.Previous(t, "director"), rigtest.Previous(t, "realserver")
-	s := newHomeSite(t, func(i int, node *rigtest.Node) {
-		node.Director.Program, node.Agent.Program = director, agent
-		ipOn(t, node.Name, fmt.Sprintf("address add 192.168.11.%d/24 dev eth0", 5+i))
-	})
-	s.survives(t, "one node after the other", s.replace(s.nodes[2], s.nodes[0]), s.replace(s.nodes[1]))
+	s := newHomeSite(t, func(node *rigtest.Node) { node.Director.Program, node.Agent.Program = director, agent })
+	s.survives(t, "one node after the other", s.onAll(addLowerAddresses), s.replace(s.nodes[2], s.nodes[0]), s.replace(s.nodes[1]))
 }

@@ -4,10 +4,8 @@ package rig
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -19,29 +17,18 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
 )
 
-// The pod is on the director, so its packets pass both the guard and the agent's table.
-func TestServiceWithConsecutivePorts(t *testing.T) {
-	r := rigtest.New(t, func(spec *v1alpha1.DirectorPoolSpec) {
-		spec.Allow[0].Name, spec.Allow[0].Services = "services", v1alpha1.ServicesAutomatic
-	})
-	node, labels := r.AddDirector(t), map[string]string{"app": "rtp"}
-	node.Agent.Start(t)
-	node.Manager.Start(t)
-	pod := node.AddDualStackPod(t, "rtp", labels)
-	rigtest.Respond(t, pod.Name, ":81", "--name", "added")
-	rigtest.Eventually(t, time.Minute, func() error {
-		var agent v1alpha1.RealServerNode
-		rigtest.Must(t, client.IgnoreNotFound(r.API.Get(t.Context(), client.ObjectKey{Name: node.Name}, &agent)))
-		for _, has := range [][]v1alpha1.Capability{agent.Status.Capabilities, node.DirectorStatus(t).Capabilities} {
-			if !slices.Contains(has, v1alpha1.CapabilityPortRanges) {
-				return fmt.Errorf("the capabilities %v lack port ranges", has)
-			}
-		}
-		return nil
-	})
+var rtpLabels = map[string]string{"app": "rtp"}
+
+func allowServices(spec *v1alpha1.DirectorPoolSpec) {
+	spec.Allow[0].Name, spec.Allow[0].Services = "services", v1alpha1.ServicesAutomatic
+}
+
+// createRangeService creates a Service with the TCP and UDP ports 61 to 80, on the address 201 of each family.
+func createRangeService(t *testing.T, r *rigtest.Rig, pods ...*corev1.Pod) *corev1.Service {
+	t.Helper()
 	service := &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "rtp", Annotations: map[string]string{v1alpha1.AnnotationAddresses: "192.168.11.201,fd00:11::201"}},
-		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Selector: labels, IPFamilyPolicy: new(corev1.IPFamilyPolicyRequireDualStack)},
+		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Selector: rtpLabels, IPFamilyPolicy: new(corev1.IPFamilyPolicyRequireDualStack)},
 	}
 	var ports []discoveryv1.EndpointPort
 	for port := int32(61); port <= 80; port++ {
@@ -52,15 +39,32 @@ func TestServiceWithConsecutivePorts(t *testing.T) {
 		}
 	}
 	for i, family := range []discoveryv1.AddressType{discoveryv1.AddressTypeIPv4, discoveryv1.AddressTypeIPv6} {
-		r.Create(t, &discoveryv1.EndpointSlice{
+		slice := &discoveryv1.EndpointSlice{
 			ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprint("rtp-", i), Labels: map[string]string{discoveryv1.LabelServiceName: service.Name}},
-			AddressType: family, Ports: ports, Endpoints: []discoveryv1.Endpoint{{
-				Addresses: []string{pod.Status.PodIPs[i].IP}, NodeName: &node.Name,
+			AddressType: family, Ports: ports,
+		}
+		for _, pod := range pods {
+			slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{
+				Addresses: []string{pod.Status.PodIPs[i].IP}, NodeName: &pod.Spec.NodeName,
 				TargetRef: &corev1.ObjectReference{Kind: "Pod", Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID},
-			}},
-		})
+			})
+		}
+		r.Create(t, slice)
 	}
 	r.Create(t, service)
+	return service
+}
+
+// The pod is on the director, so its packets pass both the guard and the agent's table.
+func TestServiceWithConsecutivePorts(t *testing.T) {
+	r := rigtest.New(t, allowServices)
+	node := r.AddDirector(t)
+	node.Agent.Start(t)
+	node.Manager.Start(t)
+	pod := node.AddDualStackPod(t, "rtp", rtpLabels)
+	rigtest.Respond(t, pod.Name, ":81", "--name", "added")
+	awaitReleasedCapabilities(t, r, node)
+	service := createRangeService(t, r, pod)
 	await := func(host, protocol, port, want string) {
 		t.Helper()
 		for _, f := range natFamilies {

@@ -150,17 +150,10 @@ func TestTransferWithoutMulticast(t *testing.T) {
 	})
 }
 
-// Connections stay open through an upgrade from an earlier release, reboots with this version, and a rollback.
+// Connections stay open through an upgrade from the last release, reboots with this version, and a rollback.
 func TestUpgradeAndRollbackUnderHeldConnections(t *testing.T) {
 	rigtest.Long(t)
-	t.Run("the last release", func(t *testing.T) { upgradeAndRollBack(t, rigtest.Previous(t, "director"), v1alpha1.ReasonSynced) })
-	t.Run("a release without the transfer", func(t *testing.T) {
-		upgradeAndRollBack(t, rigtest.Previous(t, "0.7.0/director"), v1alpha1.ReasonWarmedUp)
-	})
-}
-
-// upgradeAndRollBack expects a reason of the director that the upgrade has made active.
-func upgradeAndRollBack(t *testing.T, previous, upgradedReason string) {
+	previous := rigtest.Previous(t, "director")
 	d := &database{pool: pool{rigtest.New(t)}, vips: []string{webVIP, webVIP6}}
 	for range 2 {
 		node := d.AddDirectorNode(t)
@@ -174,7 +167,7 @@ func upgradeAndRollBack(t *testing.T, previous, upgradedReason string) {
 	stop := busy.keepBusy(t)
 	time.Sleep(syncDelay)
 	// rollOut replaces the standby first, and leaves the pool mixed for longer than a transfer waits for an answer.
-	rollOut := func(program, reason string) {
+	rollOut := func(program string) {
 		active, standby := d.roles(t)
 		for _, node := range []*rigtest.Node{standby, active} {
 			node.Director.Program = program
@@ -184,15 +177,14 @@ func upgradeAndRollBack(t *testing.T, previous, upgradedReason string) {
 				time.Sleep(40 * time.Second)
 			}
 		}
-		active.AwaitCondition(t, v1alpha1.ConditionConnectionsSynced, v1alpha1.ReasonSynced)
-		standby.AwaitCondition(t, v1alpha1.ConditionConnectionsSynced, reason)
+		d.awaitSynced(t)
 		for _, node := range d.Directors {
 			if node.HasWarning(t, v1alpha1.ReasonTransferIncomplete) {
 				t.Errorf("%s has warned during the rollout", node)
 			}
 		}
 	}
-	rollOut("", upgradedReason)
+	rollOut("")
 	_, off := d.roles(t)
 	off.PowerOff(t)
 	for range 2 {
@@ -200,7 +192,7 @@ func upgradeAndRollBack(t *testing.T, previous, upgradedReason string) {
 		off, _ = d.loseActive(t)
 	}
 	d.powerOn(t, off)
-	rollOut(previous, v1alpha1.ReasonSynced)
+	rollOut(previous)
 	d.loseActive(t)
 	stop()
 	idle.wantOnly(t, network.RS1, network.RS2)

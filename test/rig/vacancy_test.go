@@ -18,6 +18,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/load"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
+	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
 // vacancyBound is the 30 s for which mh keeps a node without pods, plus the director's poll and the client's retry.
@@ -185,24 +186,25 @@ func TestMaglevClientWithFixedPort(t *testing.T) {
 	})
 }
 
-// newMixedMaglevSite replaces the second director with 0.8.0, which keeps a node without pods for the whole drain.
-func newMixedMaglevSite(t *testing.T, p pool, vip string) *maglevSite {
-	p.AddDirector(t)
-	old := p.AddDirectorNode(t)
-	old.Director.Program = rigtest.Previous(t, "0.8.0/director")
-	old.Director.Start(t)
-	return newMaglevSite(t, p, vip)
-}
-
-// makeTablesDiffer deletes a pod, and waits until only the old director has its node. It returns the connections
-// that the other pods had before.
+// makeTablesDiffer lets a pod drain, and removes its node from the kernel of the first director only. It returns the
+// connections that the other pods had before.
 func (s *maglevSite) makeTablesDiffer(t *testing.T, host string) *load.Held {
 	held := s.HoldFrom(t, host, rigtest.HTTP(s.vips[0]), 40)
-	s.endPod(t, s.addPod(t), nil)
-	awaitOutput(t, time.Minute, s.Directors[0].Name, "ipvsadm -Sn", " -w 0", true)
-	awaitOutput(t, time.Minute, s.Directors[0].Name, "ipvsadm -Sn", " -w 0", false)
-	awaitOutput(t, 0, s.Directors[1].Name, "ipvsadm -Sn", " -w 0", true)
+	s.Patch(t, s.addPod(t), `{"metadata":{"labels":null}}`)
+	for _, node := range s.Directors {
+		awaitOutput(t, time.Minute, node.Name, "ipvsadm -Sn", " -w 0", true)
+	}
+	// A director keeps the draining destinations that it finds, and does not add one again.
+	rigtest.Sh(t, s.Directors[0].Name, `ipvsadm -Sn | awk '/ -w 0/ {print "-d", $2, $3, $4, $5}' | ipvsadm -R`)
+	time.Sleep(programmer.AuditInterval)
+	s.wantDifferingTables(t)
 	return held
+}
+
+func (s *maglevSite) wantDifferingTables(t *testing.T) {
+	t.Helper()
+	awaitOutput(t, 0, s.Directors[0].Name, "ipvsadm -Sn", " -w 0", false)
+	awaitOutput(t, 0, s.Directors[1].Name, "ipvsadm -Sn", " -w 0", true)
 }
 
 // wantSameServers fails the test unless each connection still works after an event.
@@ -223,7 +225,10 @@ func wantSameServers(t *testing.T, event func(), all ...*load.Held) {
 // Only synced connections are safe, because a director schedules an unknown one by its own table.
 func TestDifferingMaglevTablesInTakeovers(t *testing.T) {
 	rigtest.Long(t)
-	s := newMixedMaglevSite(t, pool{rigtest.New(t, quickSync)}, webVIP)
+	p := pool{rigtest.New(t, quickSync)}
+	p.AddDirector(t)
+	p.AddDirector(t)
+	s := newMaglevSite(t, p, webVIP)
 	held := []*load.Held{s.makeTablesDiffer(t, network.Client)}
 	for range 2 {
 		active, standby := s.roles(t)
@@ -238,14 +243,15 @@ func TestDifferingMaglevTablesInTakeovers(t *testing.T) {
 	}
 	held = append(held, s.Hold(t, rigtest.HTTP(webVIP), 40))
 	time.Sleep(syncDelay)
+	s.wantDifferingTables(t)
 	wantSameServers(t, func() { s.loseActive(t) }, held...)
 }
 
 func TestDifferingMaglevTablesWithBGP(t *testing.T) {
 	rigtest.Long(t)
-	b := newBGPSite(t, 0)
+	b := newBGPSite(t, 2)
 	rigtest.StartBIRD(t, network.Router, rigtest.GuideExample(t, "bird"))
-	s := newMixedMaglevSite(t, b.pool, spreadVIP)
+	s := newMaglevSite(t, b.pool, spreadVIP)
 	b.awaitSpread(t, spreadVIP)
 	earlier := s.makeTablesDiffer(t, network.Far)
 	for _, node := range s.Directors {
@@ -261,6 +267,7 @@ func TestDifferingMaglevTablesWithBGP(t *testing.T) {
 		node.Cordon(t, false)
 		b.awaitSpread(t, spreadVIP)
 	}
-	t.Log("only the current director must reinsert destinations for the node's next pod")
+	s.wantDifferingTables(t)
+	t.Log("only the first director must reinsert destinations for the node's next pod")
 	wantSameServers(t, func() { s.addPod(t) }, earlier)
 }

@@ -32,7 +32,7 @@ var (
 	all       = flag.Bool("all", false, "also run the long scenarios")
 	product   = flag.String("product", "", "test the programs of another `checkout`, given as an absolute path")
 	flowCache = flag.Bool("flow-cache", false, "enable the flow cache, and run an agent beside each director")
-	previous  = flag.String("previous", "", "`directory` with the director and realserver of the last release, and of older releases in subdirectories")
+	previous  = flag.String("previous", "", "`directory` with the director, manager and realserver of the last release")
 	virtual   = flag.Bool("virtual-time", false, "emulate the guest, and let its clock count instructions, so that a slow machine cannot starve it")
 	inGuest   = flag.Bool("in-guest", false, "set by the rig when it runs the test binary in the guest")
 	kernel    = flag.String("kernel", string(machine.DefaultChoice()), "guest kernel: "+machine.Choices)
@@ -68,12 +68,6 @@ func Previous(t *testing.T, program string) string {
 		t.Skip("needs the programs of the last release: make e2e-all builds them")
 	}
 	return filepath.Join(network.BinDir, "previous", program)
-}
-
-// Version03 is like Previous for 0.3.0, which has neither route policies nor the API server's VIP.
-func Version03(t *testing.T, program string) string {
-	t.Helper()
-	return Previous(t, filepath.Join("0.3.0", program))
 }
 
 // Options configure the rig of a test package.
