@@ -94,7 +94,7 @@ func TestTypographyInAnUnrelatedObject(t *testing.T) {
 }
 
 func TestLegacyTextInACommentOfLdirectord(t *testing.T) {
-	result, err := importertest.Import("virtual=192.0.2.1:80\n\treal=192.0.2.5 gate\n\tcomment=B\xfcro\n")
+	result, err := importertest.Import("virtual=192.0.2.1:80\n\treal=192.0.2.5 gate\n\tcomment=B\xfcro\n\tservicename=B\xfcro\n")
 	if err != nil || result.Report.Count(source.Error) > 0 {
 		t.Errorf("Import() = %v, %v, want no error", result, err)
 	}
@@ -113,6 +113,7 @@ func TestUnreadableTextNamesItsCauseAndLine(t *testing.T) {
 		{"Latin-1 indentation", addressPool + "\xa0\xa0autoAssign: false", `f: line 6: .*typographic`},
 		{"no-break space after a key", addressPool + "  autoAssign:\u00a0false\n", `f: line 6: .*typographic`},
 		{"typographic quotes", strings.Replace(addressPool, "IPAddressPool", "“IPAddressPool”", 1), `f: line 2: .*typographic`},
+		{"typographic quotes in a list", addressPool + "  serviceAllocation:\n    namespaces:\n    - “web”\n", `f: line 8: .*typographic`},
 		{"typographic JSON", `{“apiVersion”: “metallb.io/v1beta1”, “kind”: “IPAddressPool”}`, `f: line 1: .*typographic`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

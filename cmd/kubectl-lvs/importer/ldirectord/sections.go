@@ -41,10 +41,10 @@ func parse(file source.File, report source.Report) (services []*section, all []*
 		if strings.TrimSpace(line) == "" {
 			continue
 		}
-		if !strings.HasPrefix(strings.TrimSpace(line), "comment") {
+		d := parseDirective(at, line, report)
+		if d.name != "comment" && d.name != "servicename" {
 			report.CheckEncoding(at, line)
 		}
-		d := parseDirective(at, line, report)
 		indent := len(line) - len(strings.TrimLeft(line, " \t"))
 		all, indented = append(all, d), indented || indent > headerIndent
 		switch {

@@ -40,14 +40,19 @@ var (
 	mistypedValue = regexp.MustCompile(`^[\p{Pi}„\x{fffd}]\S*[\p{Pi}\p{Pf}\x{fffd}]$`)
 )
 
-// checkSyntax rejects such text. It is valid YAML, so the import would ignore a field or a whole object.
+// checkSyntax rejects such text. It is valid YAML, so the import would ignore a field or misread its value.
 func checkSyntax(node *yaml.Node) error {
 	for i, child := range node.Content {
-		if node.Kind == yaml.MappingNode && child.Style == 0 {
-			isKey := i%2 == 0
-			if isKey && mistypedKey.MatchString(child.Value) || !isKey && namesType(node.Content[i-1]) && mistypedValue.MatchString(child.Value) {
-				return fmt.Errorf("line %d: %s", child.Line, retype)
+		mistyped := mistypedValue
+		if node.Kind == yaml.MappingNode {
+			if i%2 == 0 {
+				mistyped = mistypedKey
+			} else if key := node.Content[i-1].Value; key == "annotations" || key == "data" {
+				continue // Annotations and the data of a ConfigMap hold free text.
 			}
+		}
+		if child.Style == 0 && mistyped.MatchString(child.Value) {
+			return fmt.Errorf("line %d: %s", child.Line, retype)
 		}
 		if err := checkSyntax(child); err != nil {
 			return err
@@ -55,6 +60,3 @@ func checkSyntax(node *yaml.Node) error {
 	}
 	return nil
 }
-
-// namesType reports whether a key's value selects the kind of an object. Other values may be free text.
-func namesType(key *yaml.Node) bool { return key.Value == "apiVersion" || key.Value == "kind" }
