@@ -55,7 +55,7 @@ func forEachLoneLab(t *testing.T, test func(*testing.T, loneLab)) {
 			l.must(err)
 			t.Cleanup(func() { _ = port.Close() })
 			l.port, l.mac = port, ethernet.MAC(host.MAC("eth0"))
-			l.tables = answerAlone(t, l.director, l.vip, l.mac)
+			l.tables = answerAlone(t, l.director, l.vip)
 			test(t, l)
 		})
 	}
@@ -125,7 +125,7 @@ func TestBridgeDoesNotAnswerFromThePortsMACAddress(t *testing.T) {
 		l.must(links.LinkSetMaster(port, l.director.Link("eth0")))
 		l.director.Up("port0")
 		l.director.Up("eth0")
-		answerAlone(t, l.director, l.vip, l.mac)
+		answerAlone(t, l.director, l.vip)
 		// The port forwards only after the kernel has noticed its carrier.
 		if !slices.ContainsFunc(slices.Repeat([][]byte{l.request()}, 10), l.isAnswered) {
 			t.Fatal("the bridge does not answer")

@@ -16,7 +16,7 @@ import (
 )
 
 // answerAlone sets a kernel up as an active director without peers does.
-func answerAlone(t *testing.T, director *netlab.NS, vip netip.Addr, peer ethernet.MAC) failstatic.Tables {
+func answerAlone(t *testing.T, director *netlab.NS, vip netip.Addr) failstatic.Tables {
 	t.Helper()
 	client, err := kernel.New(netns.Options{NetNS: director.Path(), StateDir: t.TempDir(), Timeout: time.Minute})
 	if err != nil {
@@ -29,8 +29,6 @@ func answerAlone(t *testing.T, director *netlab.NS, vip netip.Addr, peer etherne
 		t.Fatal(err)
 	}
 	s := failstatic.Settings{Interface: link.Name, Index: link.Index, MAC: ethernet.MAC(link.MAC), Bridge: link.Bridge}
-	// The node of a dead director is a client too.
-	s.Directors = []ethernet.MAC{peer}
 	if err := errors.Join(tables.Install(s), tables.Arm("eth0", vips, time.Hour), tables.SetLone("eth0", vips, nil)); err != nil {
 		t.Fatal(err)
 	}
