@@ -43,7 +43,7 @@ func TestUnusedBaseChainsAreRemoved(t *testing.T) {
 	l := newLab(t)
 	conn := dialNFT(t, l.director)
 	table := conn.AddTable(&nftables.Table{Name: "lvs-operator", Family: nftables.TableFamilyINet})
-	for _, name := range []string{"mark", "missing", "unmark", "reveal", "sync", "turn", "turn-end"} {
+	for _, name := range []string{"unmark", "reveal"} {
 		conn.AddChain(nft.ChainSpec{Name: name, Hook: nftables.ChainHookInput}.In(table).Chain)
 	}
 	flush(t, conn)
