@@ -38,7 +38,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		"UTF-16BE":                     asUTF16(binary.BigEndian),
 		"no final newline":             strings.TrimSpace,
 		"UTF-8 comments":               replace(`(?m)(\w)$`, "$1 # 权重 “{"),
-		"GBK comments":                 replace(`(?m)(\w)$`, "$1 # \xc8\xa8\xd6\xd8\xc2\x85\x81{\x81\\"),
+		"GBK comments":                 replace(`(?m)(\w)$`, "$1 # \xc8\xa8\xd6\xd8\xc2\x80\xc2\x85\x81{\x81\\"),
 		"Latin-1 comments":             replace(`(?m)(\w)$`, "$1 # f\xfcr \x93B\xfcro\x94 caf\xe9"),
 		"Shift-JIS comments":           replace(`(?m)(\w)$`, "$1 # \x82\xd0\x82\xc6\x82\xc2\x82\xcc"),
 		"BOM and a Latin-1 comment":    func(text string) string { return replace("^\ufeff?", "\ufeff")(text) + "\n# f\xfcr\n" },
