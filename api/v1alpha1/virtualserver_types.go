@@ -245,8 +245,10 @@ type VirtualServerSpec struct {
 
 	// onNodeFailure replaces onFailure for a real server with the forwarding method Node whose node stops
 	// answering the directors, which they notice within 2s. With Remove, clients get a reset and can
-	// reconnect. With Quiesce, clients wait for the node or for their own timeouts. Defaults to
-	// onFailure. The scheduler mh always uses Quiesce for TCP.
+	// reconnect. With Quiesce, clients wait for the node or for their own timeouts. By default,
+	// such a node gets no new connections, and keeps its open ones for 30s, or for longer if onFailure is
+	// Quiesce. With health checks, UDP or a floating address, and where clients would not leave a server at
+	// weight 0, it defaults to onFailure. The scheduler mh always uses Quiesce for TCP.
 	// +optional
 	OnNodeFailure OnFailure `json:"onNodeFailure,omitempty"`
 

@@ -53,7 +53,7 @@ func (c *Client) applySettings(ctx context.Context, node netstate.Node, repaired
 			}
 		}
 		return errors.Join(
-			s.PrepareDirector(node.Interface, noProxy == nil),
+			s.PrepareDirector(node.Interface, noProxy == nil || c.table.Reschedules()),
 			s.PreparePersistence(node.KeepTemplates),
 			s.InheritIPv6(*c.uplinks.Load(), netstate.DummyLink),
 			s.PrepareSecondary(node.Secondary),

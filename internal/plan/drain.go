@@ -142,7 +142,8 @@ func (e *evaluation) vacancyEnd(key netstate.DestinationKey) (time.Time, bool) {
 	return latest, recorded || vacated
 }
 
-// VacancyEnd returns the time at which a destination that has lost its pods leaves the kernel, or false for any other.
+// VacancyEnd returns the time at which a destination that has lost its pods, or whose node is silent, leaves the
+// kernel. It returns false for any other.
 //
 // A new process cannot know which pods a removed destination had, and release 0.9.0 rejects a checkpoint with
 // a new field. The kernel therefore holds this time, as an upper threshold that no connection count reaches.

@@ -47,7 +47,8 @@ type Health struct {
 }
 
 // Evaluate returns the state to program for one VIP, the Memory for the next call, and the delay
-// until a slow start needs that call (0 if none does). It does not modify its arguments.
+// until a slow start or a grace period needs that call (0 if none does). It does not modify
+// its arguments.
 //
 // Each destination's weight follows its CombinedHealth. A desired weight of 0 always holds.
 //
@@ -62,13 +63,15 @@ type Health struct {
 //
 // A delivered pod is evaluated like a destination, and its node gets the sum of the weights. With a
 // netstate.Ordered scheduler, down and unchecked servers of a TCP service stay at weight 0, so that
-// all directors have the same hash table. See also float, drain, keepCounterparts and leaveToProxy.
+// all directors have the same hash table. See also float, drain, keepCounterparts, leaveToProxy and
+// keepSilentNodes.
 func Evaluate(desired Desired, have netstate.Observation, h Health, memory Memory, now time.Time) (netstate.State, Memory, time.Duration) {
 	// IPVS has one destination for all pods of a node, but health and slow start apply to each pod. The steps
 	// below therefore see the pods as destinations, and collapsePods sums them up again at the end.
+	inKernel := have.Destinations
 	desired, have = desired.ExpandPods(have, memory.wasUp)
 	e := evaluation{
-		desired: desired, have: have, memory: memory, now: now, health: h,
+		desired: desired, have: have, inKernel: inKernel, memory: memory, now: now, health: h,
 		want: netstate.New(),
 		later: Memory{
 			Ramping:    map[netstate.DestinationKey]time.Time{},
@@ -109,6 +112,7 @@ func Evaluate(desired Desired, have netstate.Observation, h Health, memory Memor
 	// their removal.
 	e.leaveToProxy()
 	desired.collapsePods(e.want)
+	e.keepSilentNodes()
 	return e.want, e.later, e.next
 }
 
@@ -126,10 +130,19 @@ type evaluation struct {
 	memory  Memory
 	now     time.Time
 	health  Health
+	// inKernel has the destinations of nodes, where have has their pods.
+	inKernel map[netstate.DestinationKey]netstate.Destination
 	// want, later and next are the results.
 	want  netstate.State
 	later Memory
 	next  time.Duration
+}
+
+// evaluateIn asks for another evaluation after delay at the latest.
+func (e *evaluation) evaluateIn(delay time.Duration) {
+	if e.next == 0 || delay < e.next {
+		e.next = delay
+	}
 }
 
 // condition is a destination's health combined with its presence in the kernel.
@@ -162,7 +175,7 @@ func (e *evaluation) conditions(statusOf func(health.Probe) health.Status) map[n
 			conditions[key] = up
 		case present:
 			conditions[key] = adopted
-		case initiallyUp:
+		case initiallyUp && !e.inheritsGrace(key):
 			conditions[key] = assumedUp
 		default:
 			conditions[key] = unchecked
@@ -200,7 +213,7 @@ func (e *evaluation) setWeight(key netstate.DestinationKey, condition condition)
 // quiesces reports whether a destination that is down keeps its connections.
 func (e *evaluation) quiesces(key netstate.DestinationKey) bool {
 	for _, check := range e.desired.Checks[key] {
-		if check.OnFailure != "" && e.health.Status(check.Probe) == health.Down {
+		if check.OnFailure != "" && check.OnFailure != removeAfterGrace && e.health.Status(check.Probe) == health.Down {
 			return check.OnFailure == v1alpha1.OnFailureQuiesce
 		}
 	}

@@ -26,9 +26,7 @@ func (e *evaluation) rampWeight(key netstate.DestinationKey, full uint32) uint32
 		return full
 	}
 	e.later.Ramping[key] = since
-	if next := max(ramp.Until(elapsed), slowstart.MinStep); e.next == 0 || next < e.next {
-		e.next = next
-	}
+	e.evaluateIn(max(ramp.Until(elapsed), slowstart.MinStep))
 	return ramp.Weight(elapsed)
 }
 

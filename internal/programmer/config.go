@@ -44,6 +44,8 @@ type Kernel interface {
 	// SetEgress sets the nodes that get the replies to connections from VIPs, and Egress reads them.
 	SetEgress(context.Context, []netstate.EgressReturn) error
 	Egress(context.Context) ([]netstate.EgressReturn, error)
+	// SetRescheduling determines whether a SYN leaves a destination at weight 0 although its connection entry leads there.
+	SetRescheduling(ctx context.Context, enabled bool) error
 	// CheckForwarding returns an error if the node does not route the replies of a real server.
 	CheckForwarding(context.Context, netip.Addr) error
 	// Digests returns a hash of each key's state, without thresholds, scheduler flags and connections.

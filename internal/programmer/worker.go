@@ -57,8 +57,10 @@ type Worker struct {
 
 	// busy is held while a batch runs. The lock order is busy, mu, then Store.mu or drift.mu.
 	busy sync.Mutex
-	// egress is protected by busy.
+	// egress and reschedules are protected by busy.
 	egress egressState
+	// reschedules means that Kernel.SetRescheduling may be in effect.
+	reschedules bool
 
 	mu       sync.Mutex
 	settings settings
@@ -148,6 +150,10 @@ func (w *Worker) runJobs(ctx context.Context, jobs []*job, start time.Time) {
 		// before the outcome is published.
 		w.reconciler.failClosed(ctx, j)
 		w.finish(ctx, j, start)
+	}
+	if err := w.syncRescheduling(ctx); err != nil && ctx.Err() == nil {
+		w.log.Error("Failed to change how IPVS treats new connections to silent nodes", "error", err)
+		w.queue.AddAfter(jobs[0].key, reschedulingRetryInterval)
 	}
 	_ = w.syncTranslation(ctx) // It only removes unused entries, and the next batch retries.
 	if err := w.syncEgress(ctx); err != nil && ctx.Err() == nil {

@@ -82,7 +82,7 @@ func (t *Table) applyDestination(ctx context.Context, op netstate.DestinationCha
 		}
 		return err
 	case netstate.Move:
-		return t.moveDestination(ctx, service, &first, destination)
+		return t.withoutExpiry(ctx, func() error { return t.moveDestination(ctx, service, &first, destination) })
 	case netstate.Set:
 		// A destination that is quiesced already must not take connections for a moment, because its server may be gone.
 		if quiesced && t.lastWeight(op.Entry) == op.Value.LastWeight {

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
@@ -26,8 +27,10 @@ type Table struct {
 	modules modules
 	seed    maphash.Seed
 
-	// expireMu is held while a deletion has sysctl.ExpireNodest enabled.
+	// expireMu is held while a change depends on the value of sysctl.ExpireNodest.
 	expireMu sync.Mutex
+	// rescheduling means that SetRescheduling has enabled that setting. It changes only under expireMu.
+	rescheduling atomic.Bool
 
 	mu          sync.Mutex
 	lastWeights lastWeights

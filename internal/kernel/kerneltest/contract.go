@@ -38,6 +38,7 @@ type Kernel interface {
 	SetTranslation(context.Context, netstate.Translation) error
 	SetEgress(context.Context, []netstate.EgressReturn) error
 	Egress(context.Context) ([]netstate.EgressReturn, error)
+	SetRescheduling(ctx context.Context, enabled bool) error
 	CheckForwarding(context.Context, netip.Addr) error
 }
 
@@ -66,6 +67,7 @@ func Contract(t *testing.T, newClient func(t *testing.T) Kernel) {
 		"keys can be changed concurrently":                worksConcurrently,
 		"a failed operation does not stop the others":     failsAlone,
 		"Egress reads what SetEgress wrote":               readsEgress,
+		"SetRescheduling is idempotent":                   setsReschedulingTwice,
 		"Intact detects deleted services":                 detectsDeletion,
 		"a change affects only the digest of its key":     digests,
 		"DigestOf predicts the digests of plain services": predictsDigests,

@@ -28,6 +28,7 @@ type Fake struct {
 	order       map[netstate.ServiceKey][]netstate.DestinationKey
 	applied     []netstate.Op
 	egress      []netstate.EgressReturn
+	reschedules bool
 }
 
 // NewFake returns a kernel with IPVS, all schedulers except twos, eth0 and the given interfaces.

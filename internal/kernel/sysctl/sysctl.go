@@ -23,8 +23,8 @@ import (
 // ExpireNodest makes IPVS drop the connections of a deleted destination: each at its next packet,
 // and all within a jiffy or two (ip_vs_in in ip_vs_core.c, ip_vs_expire_nodest_conn_flush in
 // ip_vs_conn.c). With 0, packets are dropped and connections survive for a minute or two in case
-// the destination returns. A director sets it only during its own deletions, because kube-proxy
-// flushes all services when it starts.
+// the destination returns. A director sets it only during its own deletions and for
+// ipvs.Table.SetRescheduling, because kube-proxy flushes all services when it starts.
 const ExpireNodest = "ipv4/vs/expire_nodest_conn"
 
 // The per-interface settings that control ARP for addresses of other interfaces. See
