@@ -12,10 +12,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
-// reasonIgnored means that an annotation or another part of the request has no effect.
-//   - Event (Service)
-const reasonIgnored = "RequestIgnored"
-
 // Annotations of other load balancers that are not about the address.
 const (
 	kubeVIPIgnore      = "kube-vip.io/ignore"
@@ -171,7 +167,7 @@ func (o options) honored() []string {
 }
 
 func warningf(format string, args ...any) ipam.Problem {
-	return ipam.Problem{Reason: reasonIgnored, Severity: ipam.Warning, Message: fmt.Sprintf(format, args...)}
+	return ipam.Problem{Reason: ipam.ReasonRequestIgnored, Severity: ipam.Warning, Message: fmt.Sprintf(format, args...)}
 }
 
 // maxIgnored limits the annotations of a Service that get a warning of their own.

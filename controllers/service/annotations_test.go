@@ -67,7 +67,7 @@ func TestUnknownAnnotationsOfOurOwn(t *testing.T) {
 		trimService(service)
 		_, problems := requestOf(service, Dialects())
 		warned := slices.ContainsFunc(problems, func(p ipam.Problem) bool {
-			return p.Reason == reasonIgnored && p.Severity == ipam.Warning && strings.Contains(p.Message, name+" has no effect")
+			return p.Reason == ipam.ReasonRequestIgnored && p.Severity == ipam.Warning && strings.Contains(p.Message, name+" has no effect")
 		})
 		if warned != unknown {
 			t.Errorf("%s causes the problems %+v", name, problems)

@@ -80,6 +80,7 @@ func trimService(service *corev1.Service) {
 	if slices.Contains(service.Finalizers, cleanupFinalizer) {
 		kept.Finalizers = []string{cleanupFinalizer}
 	}
+	external := firstExternalIPs(service)
 	if spec.Type != corev1.ServiceTypeLoadBalancer {
 		*spec = corev1.ServiceSpec{Type: spec.Type}
 	} else if excess := oversize(service); excess != "" {
@@ -96,12 +97,12 @@ func trimService(service *corev1.Service) {
 				kept.Annotations[name] = value
 			}
 		}
-		spec.ExternalIPs, spec.ExternalName = nil, ""
+		spec.ExternalName = ""
 		for i := range spec.Ports {
 			spec.Ports[i].AppProtocol = nil
 		}
 	}
-	service.ObjectMeta = kept
+	service.ObjectMeta, spec.ExternalIPs = kept, external
 }
 
 func trimServer(vs *v1alpha1.VirtualServer) {

@@ -24,6 +24,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/service/annotation"
 	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
 	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
@@ -62,6 +63,7 @@ type Controller struct {
 	// warned holds, for each Service, the hashes of the problems that events have reported.
 	warned       map[types.NamespacedName][]uint64
 	statuses     map[types.NamespacedName]*statusRecord
+	records      map[types.NamespacedName]annotation.Writes
 	declarations *balancing.Tracker
 }
 
@@ -261,7 +263,11 @@ func (view *serviceView) state(c *Controller) ipam.State {
 		}
 	}
 	if state.Service != nil {
-		view.problems = append(view.problems, view.forwardingProblems()...)
+		view.problems = slices.Concat(view.problems, view.forwardingProblems(), view.closedProblems(), view.externalIPProblems())
+		state.SkipRecord = c.recordIsContested(view)
+		if state.SkipRecord {
+			view.problems = append(view.problems, contestedRecord())
+		}
 	}
 	for addr, vs := range view.servers {
 		server := serverState(vs, addr)

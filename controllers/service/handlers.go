@@ -42,7 +42,7 @@ func (c *Controller) serviceChanged(before, after *corev1.Service) []types.Names
 			return names
 		}
 	}
-	if oldRequest != nil || newRequest != nil {
+	if oldRequest != nil || newRequest != nil || !slices.Equal(externalIPs(before), externalIPs(after)) {
 		c.planner.invalidate()
 	}
 	if oldRequest != nil && oldRequest.Share != "" {

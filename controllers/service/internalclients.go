@@ -25,6 +25,9 @@ import (
 // ipMode returns VIP if the cluster's service proxy must handle an address, and Proxy if it must
 // ignore it.
 func (view *serviceView) ipMode(addr netip.Addr) corev1.LoadBalancerIPMode {
+	if isClosed(view.service, addr) {
+		return corev1.LoadBalancerIPModeProxy // kube-proxy would admit the clients on every node.
+	}
 	vs := view.servers[addr]
 	if vs != nil && (vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodClusterProxy || vs.Spec.InternalClients == v1alpha1.InternalClientsClusterProxy) {
 		return corev1.LoadBalancerIPModeVIP

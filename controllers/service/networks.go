@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
@@ -40,9 +39,9 @@ func (n networks) contains(addr netip.Addr) bool {
 
 // restrict limits a source to the addresses on the networks of nodes. Of a range that is entirely
 // outside, it keeps the first address, so that a problem can name it.
-func (n networks) restrict(source *ipam.Source, rule *v1alpha1.AllowRule) {
+func (n networks) restrict(source *ipam.Source, ranges iprange.Ranges) {
 	var within iprange.Ranges
-	for _, r := range iprange.ParseAll(rule.Addresses) {
+	for _, r := range ranges {
 		found := false
 		for _, network := range n {
 			if part, ok := r.Within(network); ok {

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/service/annotation"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
@@ -23,8 +24,8 @@ const (
 	// maxOverwrites is how often within overwriteWindow another controller may replace the
 	// manager's status before the manager stops writing it. Otherwise the two would alternate
 	// forever.
-	maxOverwrites   = 3
-	overwriteWindow = time.Minute
+	maxOverwrites   = annotation.MaxRewrites
+	overwriteWindow = annotation.RewriteWindow
 )
 
 // statusRecord is the status that the manager last wrote for a Service.
@@ -69,6 +70,17 @@ func (c *Controller) recordStatus(view *serviceView, before corev1.LoadBalancerS
 		last.overwrites = append(last.overwrites, c.Now())
 	}
 	last.status = view.service.Status.LoadBalancer
+}
+
+// recordIsContested reports whether another controller keeps removing the annotation of assigned addresses.
+func (c *Controller) recordIsContested(view *serviceView) bool {
+	return c.records[view.name].Contested(view.service.UID, view.service.Annotations[v1alpha1.AnnotationAssignedAddresses], c.Now())
+}
+
+// contestedRecord is only a warning, because the AddressClaim keeps the address for the Service.
+func contestedRecord() ipam.Problem {
+	return warningf("another controller keeps removing the annotation %s, so a Service that is restored from a backup can get "+
+		"another address; let that controller keep the annotation, or request the address", v1alpha1.AnnotationAssignedAddresses)
 }
 
 // keptEntries returns the entries of a Service's status for some addresses, unless the manager has published them itself.

@@ -112,6 +112,9 @@ func (p *planner) replan(ctx context.Context, allocator ipam.Allocator, own *ipa
 			parsed[entry.request.Service] = entry
 			requests = append(requests, entry.request)
 		}
+		if addrs := externalIPs(&services.Items[i]); len(addrs) > 0 {
+			allocator.ExternalIPs = append(allocator.ExternalIPs, addrs)
+		}
 	}
 	if own != nil {
 		requests = append(slices.DeleteFunc(requests, func(s *ipam.Service) bool { return s.Service == own.Service }), own)

@@ -50,13 +50,15 @@ func (c *Controller) allocator(ctx context.Context) (ipam.Allocator, error) {
 		HasNamespace: func(name string) bool { return namespaces(name) != nil },
 	}
 	allocator.Occupied = c.occupied.at(allocator.Now)
+	reservations := onRequestRanges(pools.Items)
 	for i := range pools.Items {
 		for j := range pools.Items[i].Spec.Allow {
 			rule := &pools.Items[i].Spec.Allow[j]
 			if forServices(rule) {
 				source := c.source(ctx, pools.Items[i].Name, rule, namespaces)
+				assignable := withhold(&source, iprange.ParseAll(rule.Addresses), reservations)
 				if pools.Items[i].Spec.Interface == nil && pools.Items[i].Spec.BGP == nil && len(nets) > 0 {
-					nets.restrict(&source, rule)
+					nets.restrict(&source, assignable)
 				}
 				allocator.Sources = append(allocator.Sources, source)
 			}
@@ -114,6 +116,7 @@ func namespaceLabels(ctx context.Context, reader client.Reader) func(string) lab
 	})
 }
 
+// source returns the Source of an entry, which withhold must complete.
 func (c *Controller) source(ctx context.Context, pool string, rule *v1alpha1.AllowRule, namespaces func(string) labels.Labels) ipam.Source {
 	inNamespace := memoized(func(name string) bool { return selects(&rule.NamespaceSelector, namespaces(name)) })
 	ranges := iprange.ParseAll(rule.Addresses)
@@ -123,7 +126,6 @@ func (c *Controller) source(ctx context.Context, pool string, rule *v1alpha1.All
 	}
 	return ipam.Source{
 		Pool: pool, Name: rule.Name, Mode: mode, Contains: ranges.Contains, Invalid: len(ranges) < len(rule.Addresses),
-		Addresses: func(family ipam.Family) iter.Seq[netip.Addr] { return inFamily(ranges, family) },
 		Admits: memoized(func(service types.NamespacedName) bool {
 			return inNamespace(service.Namespace) &&
 				(rule.ServiceSelector == nil || selects(rule.ServiceSelector, labelsOf(ctx, c.Client, service, &corev1.Service{})))

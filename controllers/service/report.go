@@ -29,6 +29,7 @@ func (c *Controller) warn(view *serviceView, problems []ipam.Problem) {
 	delete(c.warned, view.name)
 	if view.service == nil {
 		delete(c.statuses, view.name)
+		delete(c.records, view.name)
 		return
 	}
 	for _, problem := range problems {

@@ -51,6 +51,7 @@ func requestOf(service *corev1.Service, enabled []string) (*ipam.Service, []ipam
 		message := excess + "; the Service keeps the addresses and ports that it has, and gets no others until you reduce or split it"
 		return request, []ipam.Problem{{Reason: reasonTooLong, Message: message}}
 	}
+	request.External = externalIPs(service)
 	o := optionsOf(service, enabled)
 	request.Range, request.ForeignRange = o.rangeName.value, o.rangeName.foreign()
 	request.Share, request.ForeignShare, request.ShareWith = o.share.value, o.share.foreign(), o.namespaces()

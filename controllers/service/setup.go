@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/service/annotation"
 	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
@@ -109,6 +110,7 @@ func (c *Controller) initState() {
 	c.warned = map[types.NamespacedName][]uint64{}
 	c.declarations = &balancing.Tracker{Client: c.Client, Events: c.Events, Now: c.Now}
 	c.statuses = map[types.NamespacedName]*statusRecord{}
+	c.records = map[types.NamespacedName]annotation.Writes{}
 	c.planner = &planner{reader: c.Client, claims: c.claims, parse: func(service *corev1.Service) *ipam.Service {
 		if !c.manages(service) {
 			return nil

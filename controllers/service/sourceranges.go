@@ -13,8 +13,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
-// reasonSourceRanges means that `loadBalancerSourceRanges` is invalid, so all clients are blocked.
+// reasonSourceRanges means that `loadBalancerSourceRanges` is invalid, so all clients are blocked, or that it omits an
+// address family, so the address of that family admits no client.
 //   - Service AddressReady (False)
+//   - Event (Service)
 const reasonSourceRanges = "SourceRangesInvalid"
 
 // allowedClients returns the networks from which clients may connect to a Service. An empty result
@@ -44,10 +46,14 @@ func allowedClients(service *corev1.Service) ([]netip.Prefix, error) {
 	if largestFamily(clients) > maxRanges {
 		return nil, errTooManyRanges
 	}
-	if strings.EqualFold(strings.TrimSpace(service.Annotations[ciliumSourcePolicy]), "deny") {
+	if isDenyList(service) {
 		return allExcept(clients)
 	}
 	return clients, nil
+}
+
+func isDenyList(service *corev1.Service) bool {
+	return strings.EqualFold(strings.TrimSpace(service.Annotations[ciliumSourcePolicy]), "deny")
 }
 
 var errTooManyRanges = fmt.Errorf("more than %d networks of one address family are needed", maxRanges)
@@ -100,9 +106,49 @@ func subtract(rest []netip.Prefix, network netip.Prefix, denied []netip.Prefix) 
 	return subtract(rest, netip.PrefixFrom(upper, bits+1), denied)
 }
 
-// sourceRanges returns the allowed clients for one address of a Service. As in kube-proxy, all
-// clients may connect to an address whose family has no range.
+// isClosed reports whether the source ranges of a Service admit no client to an address, because they omit its family.
+// A list with a /0, which many charts have by default, is not meant to restrict the other family. Nor is a deny list.
+func isClosed(service *corev1.Service, addr netip.Addr) bool {
+	clients, _ := allowedClients(service)
+	opens := func(network netip.Prefix) bool { return network.Bits() == 0 || network.Addr().Is4() == addr.Is4() }
+	return len(clients) > 0 && !isDenyList(service) && !slices.ContainsFunc(clients, opens)
+}
+
+// closedProblems reports the addresses of a Service that admit no client. It is a failure if the Service has no other.
+func (view *serviceView) closedProblems() []ipam.Problem {
+	var closed []netip.Addr
+	for addr := range view.servers {
+		if isClosed(view.service, addr) {
+			closed = append(closed, addr)
+		}
+	}
+	if len(closed) == 0 {
+		return nil
+	}
+	slices.SortFunc(closed, netip.Addr.Compare)
+	all := "::/0"
+	if closed[0].Is4() {
+		all = "0.0.0.0/0"
+	}
+	problem := ipam.Problem{Reason: reasonSourceRanges, Message: fmt.Sprintf(
+		"loadBalancerSourceRanges has no IPv%d network, so no client can connect to %s; add your clients' networks, or %s to admit all",
+		ipam.FamilyOf(closed[0]), formatList(closed), all)}
+	if len(closed) < len(view.servers) {
+		problem.Severity = ipam.Warning
+	}
+	return []ipam.Problem{problem}
+}
+
+// sourceRanges returns the allowed clients for one address of a Service. An empty result allows all.
 func sourceRanges(service *corev1.Service, addr netip.Addr) []v1alpha1.AddressRange {
+	if isClosed(service, addr) {
+		// The list needs an entry of the address's family, and no packet may have a multicast source. The VIP itself
+		// would not do, because it is the source address of processes on a director.
+		if addr.Is4() {
+			return []v1alpha1.AddressRange{"224.0.0.1"}
+		}
+		return []v1alpha1.AddressRange{"ff02::1"}
+	}
 	clients, _ := allowedClients(service) // A Service with invalid ranges has no VirtualServer.
 	var ranges []v1alpha1.AddressRange
 	for _, network := range clients {

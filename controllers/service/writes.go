@@ -108,6 +108,7 @@ func (c *Controller) record(ctx context.Context, view *serviceView, addrs []neti
 		return fmt.Errorf("annotating Service %s with its addresses: %w", view.name, err)
 	}
 	view.service = changed
+	c.records[view.name] = c.records[view.name].After(changed.UID, formatList(addrs), c.Now())
 	return nil
 }
 

@@ -123,7 +123,7 @@ func (c *candidates) unplanned(n *need) netip.Addr {
 			if len(c.planned[addr]) > 0 || c.check(n, addr) != none {
 				continue
 			}
-			if c.allocator.Claims[addr].isFree(c.allocator.Now) {
+			if c.allocator.Claims[addr].isFree(c.allocator.Now) && !c.allocator.external[addr] {
 				return addr
 			}
 			second = cmp.Or(second, addr) // A later range may have a free address.

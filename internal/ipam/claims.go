@@ -166,6 +166,8 @@ type Service struct {
 	OneFamilySuffices bool
 	// Requested are the requested addresses, in order of preference.
 	Requested []netip.Addr
+	// External are the addresses in spec.externalIPs. Unlike Requested, they never move a Service or make it wait.
+	External []netip.Addr
 	// Previous are the addresses in the Service's status and in its annotation of assigned
 	// addresses. Clients may know them. A tenant can forge the annotation, so they grant no rights.
 	Previous []netip.Addr
@@ -189,9 +191,9 @@ type Service struct {
 // requests reports whether the Service requests this address.
 func (s *Service) requests(addr netip.Addr) bool { return slices.Contains(s.Requested, addr) }
 
-// mentions reports whether the Service requests this address or lists it as a previous one.
+// mentions reports whether the Service requests this address, or lists it as a previous or an external one.
 func (s *Service) mentions(addr netip.Addr) bool {
-	return slices.Contains(s.Previous, addr) || s.requests(addr)
+	return slices.Contains(s.Previous, addr) || slices.Contains(s.External, addr) || s.requests(addr)
 }
 
 // pinned reports whether the Service requests specific addresses of a family.

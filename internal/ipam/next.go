@@ -66,6 +66,8 @@ type State struct {
 	Servers map[netip.Addr]Server
 	// Recorded are the addresses in its annotation, and Published those in its status.
 	Recorded, Published []netip.Addr
+	// SkipRecord is set if the annotation cannot be kept. Addresses are then published without it.
+	SkipRecord bool
 }
 
 // Server is the state of a Service's VirtualServer.
@@ -114,7 +116,7 @@ func (a Allocator) Next(s State, plan Plan) (Step, []Problem) {
 	// Clients use an address as soon as it is in the status, so it is published only when a director announces it. The
 	// annotation precedes the status, so that a backup has every address that clients may know.
 	published := s.toPublish(desired, held)
-	if recorded := s.toRecord(published); !slices.Equal(recorded, sortedUnique(s.Recorded)) {
+	if recorded := s.toRecord(published); !s.SkipRecord && !slices.Equal(recorded, sortedUnique(s.Recorded)) {
 		return Step{Action: Record, Addresses: recorded}, problems
 	}
 	kept, abandoned := a.otherFamily(s.Service, published)
@@ -170,7 +172,7 @@ func (a Allocator) desiredAddresses(s *Service, held []netip.Addr, plan Plan) (d
 		}
 	}
 	a.relaxMissingFamily(s, desired, problems)
-	return sortedUnique(desired), Step{}, problems
+	return sortedUnique(desired), Step{}, append(problems, a.ignoredExternal(s, desired)...)
 }
 
 // preferred returns the address that clients know, or else the first. The list must not be empty.

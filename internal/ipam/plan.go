@@ -102,6 +102,7 @@ func (a Allocator) Plan(services []*Service) Plan {
 	if len(needs) == 0 {
 		return Plan{}
 	}
+	a.external = a.externalAddresses()
 	// A Service gives up its address only if it gets another. Assume that all do, and correct the assumption.
 	for round := 1; ; round++ {
 		m := newMatcher(a, a.projected(stays), needs)
@@ -201,7 +202,7 @@ type need struct {
 	// has are the addresses that the Service will give up.
 	has []netip.Addr
 	// requested are the requested addresses, and previous the acceptable addresses that the Service
-	// had.
+	// had. An external IP that it may get comes first among those.
 	requested, previous []netip.Addr
 	// adopts is set if requested holds the addresses in the Service's status instead.
 	adopts bool
@@ -245,6 +246,9 @@ func (a Allocator) newNeed(s *Service, family Family, has, reserved []netip.Addr
 	}
 	if len(n.requested) == 0 {
 		n.foreign = a.foreign(s, family)
+	}
+	if external := a.requestedExternal(s, family); !n.established && external.IsValid() {
+		n.previous = slices.Insert(n.previous, 0, external)
 	}
 	return n
 }

@@ -56,6 +56,9 @@ const (
 	// ReasonNotShared means that Services with one sharing key have different addresses.
 	//   - Event (Service)
 	ReasonNotShared = "NotShared"
+	// ReasonRequestIgnored means that an annotation or another part of the request has no effect.
+	//   - Event (Service)
+	ReasonRequestIgnored = "RequestIgnored"
 	// ReasonTooManyRequests means that the namespace has thousands of pending Services. They exceed its share of the allocator's
 	// work.
 	//   - Service AddressReady (False)

@@ -25,10 +25,13 @@ type Source struct {
 	// Pool is the name of the DirectorPool, Name that of the entry.
 	Pool, Name string
 	Mode       Mode
-	// Addresses yields the addresses of a family in order. There may be too many to visit.
+	// Addresses yields the addresses of a family in order, except those withheld. There may be too many to visit.
 	Addresses func(Family) iter.Seq[netip.Addr]
 	// Contains reports whether an address is in the range.
 	Contains func(netip.Addr) bool
+	// Withholds reports whether another entry keeps an address of the range for the Services that request it.
+	// Nil means that none does.
+	Withholds func(netip.Addr) bool
 	// Reaches reports whether a node is on the network of an address. Nil means that all are reachable.
 	Reaches func(netip.Addr) bool
 	// Admits reports whether the entry selects the Service's namespace and labels.
@@ -46,6 +49,8 @@ func (s Source) has(family Family) bool {
 }
 
 func (s Source) reaches(addr netip.Addr) bool { return s.Reaches == nil || s.Reaches(addr) }
+
+func (s Source) withholds(addr netip.Addr) bool { return s.Withholds != nil && s.Withholds(addr) }
 
 // offers reports whether a Service that requests no address may get one of the source.
 func (s Source) offers(to *Service) bool {
@@ -75,12 +80,16 @@ type Allocator struct {
 	HasNamespace func(string) bool
 	// Occupied are addresses that directors would not announce, such as those of other hosts.
 	Occupied map[netip.Addr]bool
+	// ExternalIPs has the spec.externalIPs of each Service, whatever its type or class. Only Plan reads it.
+	ExternalIPs [][]netip.Addr
 	// FollowRanges replaces an address that a Service holds but does not request, once it has left all ranges.
 	FollowRanges bool
 	Now          time.Time
 
 	// held indexes Claims by holder while a plan is computed.
 	held map[types.NamespacedName][]netip.Addr
+	// external holds the result of externalAddresses while a plan is computed.
+	external map[netip.Addr]bool
 }
 
 // HeldBy returns the addresses of a Service, sorted.
@@ -139,12 +148,14 @@ func (a Allocator) poolOf(s *Service, addr netip.Addr) string {
 
 // offered reports whether a Service may get an address without requesting that address.
 func (a Allocator) offered(s *Service, addr netip.Addr) bool {
-	return slices.ContainsFunc(a.Sources, func(source Source) bool { return source.offers(s) && source.Contains(addr) })
+	return slices.ContainsFunc(a.Sources, func(source Source) bool {
+		return source.offers(s) && source.Contains(addr) && !source.withholds(addr)
+	})
 }
 
 // inRequestedRange reports whether an address is in a range of the name that a Service requests.
 func (a Allocator) inRequestedRange(s *Service, addr netip.Addr) bool {
-	return s.Range != "" && a.offered(s, addr)
+	return s.Range != "" && slices.ContainsFunc(a.Sources, func(source Source) bool { return source.offers(s) && source.Contains(addr) })
 }
 
 // mayKeep reports whether the requested range lets a Service keep an address that it has or had. A Service

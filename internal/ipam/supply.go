@@ -8,7 +8,8 @@ import (
 // supply lists the addresses of one source and family that a Service can get without requesting them.
 type supply struct {
 	source Source
-	// addrs are in order of preference: free addresses, reserved ones, and those that holders are giving up.
+	// addrs are in order of preference: free addresses, reserved ones, external IPs of Services, and those that
+	// holders are giving up.
 	addrs []netip.Addr
 	// reserved is the reserved subset of addrs.
 	reserved []netip.Addr
@@ -27,7 +28,7 @@ type supply struct {
 // free addresses, because an IPv6 range is too large to list.
 func (a Allocator) newSupply(source Source, family Family, projected map[netip.Addr]Claim, enough int) *supply {
 	s := &supply{source: source}
-	var leaving []netip.Addr
+	var external, leaving []netip.Addr
 	for addr := range source.Addresses(family) {
 		if !source.reaches(addr) {
 			if !s.unreachable.IsValid() {
@@ -45,6 +46,8 @@ func (a Allocator) newSupply(source Source, family Family, projected map[netip.A
 		}
 		switch {
 		case len(projected[addr].Holders) > 0, isEdge(addr), a.Occupied[addr], owner != "", len(a.Users(addr)) > 0:
+		case a.external[addr] && len(a.Claims[addr].Holders) == 0 && projected[addr].isFree(a.Now):
+			external = append(external, addr)
 		case !projected[addr].isFree(a.Now):
 			s.reserved = append(s.reserved, addr)
 		case len(a.Claims[addr].Holders) > 0:
@@ -56,7 +59,7 @@ func (a Allocator) newSupply(source Source, family Family, projected map[netip.A
 			break
 		}
 	}
-	s.addrs = slices.Concat(s.addrs, s.reserved, leaving)
+	s.addrs = slices.Concat(s.addrs, s.reserved, external, leaving)
 	return s
 }
 

@@ -39,8 +39,16 @@ func TestMigrationWarnings(t *testing.T) {
 		"kube-vip, one address": {input: ranges + requesting("10.0.0.17", "PreferDualStack"), want: "has only 10.0.0.17, and can gain"},
 		"kube-vip, both":        {input: ranges + requesting("10.0.0.17,2001:db8::11", "PreferDualStack"), unwanted: gains},
 		"kube-vip, one family":  {input: ranges + requesting("10.0.0.17", "SingleStack"), unwanted: gains},
-		"no Deployment":         {input: addressPool + loadBalancer("", "loadBalancerClass: example.com/metallb"), want: lacksWorkload},
-		"Deployment":            {input: addressPool + metalLBController(""), want: "withoutClass=true", unwanted: "Deployment"},
+		"kube-vip, omitted family": {
+			input: ranges + requesting("10.0.0.17,2001:db8::11", "PreferDualStack, loadBalancerSourceRanges: [10.0.0.0/8]"),
+			want:  "2001:db8::11 will admit no client", unwanted: "10.0.0.17 will admit",
+		},
+		"kube-vip, all clients": {
+			input:    ranges + requesting("10.0.0.17,2001:db8::11", "PreferDualStack, loadBalancerSourceRanges: [0.0.0.0/0]"),
+			unwanted: "will admit",
+		},
+		"no Deployment": {input: addressPool + loadBalancer("", "loadBalancerClass: example.com/metallb"), want: lacksWorkload},
+		"Deployment":    {input: addressPool + metalLBController(""), want: "withoutClass=true", unwanted: "Deployment"},
 		"Deployment with class": {
 			input: addressPool + metalLBController("--lb-class=example.com/metallb"),
 			want:  "extraClasses={example.com/metallb} and services.withoutClass=false", unwanted: "Deployment",

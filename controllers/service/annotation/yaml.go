@@ -1,4 +1,5 @@
-// Package annotation parses the annotations of a Service that hold YAML or JSON. Start with ToJSON.
+// Package annotation parses the annotations of a Service that hold YAML or JSON, and limits how often the manager
+// restores its own. Start with ToJSON.
 package annotation
 
 import (

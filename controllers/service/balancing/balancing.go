@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/service/annotation"
 )
 
 // recheckInterval is how often a problem is evaluated and reported again. kubectl describe shows it only
@@ -45,6 +46,8 @@ type Declaration struct {
 	// event identifies the last event, which was recorded at eventTime.
 	event     string
 	eventTime time.Time
+	// records are the writes of the annotation of last good settings.
+	records annotation.Writes
 }
 
 // result is the outcome of a write to a VirtualServer.

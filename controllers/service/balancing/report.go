@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -36,7 +37,8 @@ func (d *Declaration) Report(ctx context.Context, service *corev1.Service, serve
 	})
 	condition := d.condition(servers)
 	if condition.Reason == v1alpha1.ReasonBalancingApplied || condition.Reason == v1alpha1.ReasonBalancingIgnored {
-		if err := d.record(ctx, service); isRefusal(err) { // For example by an admission policy of the cluster.
+		// An admission policy of the cluster can refuse the record.
+		if err := d.record(ctx, service); isRefusal(err) || errors.Is(err, errContested) {
 			condition.Message += "; after a mistake, a new VirtualServer would lack these settings: " + err.Error()
 		} else if err != nil {
 			return nil, err
@@ -105,10 +107,15 @@ func shorten(message string) string {
 	return strings.ToValidUTF8(message, "")
 }
 
+var errContested = errors.New("another controller keeps removing the annotation " + v1alpha1.AnnotationLastGoodBalancing)
+
 // record makes the annotation of last good settings equal to the text, or removes it if that is empty.
 func (d *Declaration) record(ctx context.Context, service *corev1.Service) error {
 	if service.Annotations[v1alpha1.AnnotationLastGoodBalancing] == d.text {
 		return nil
+	}
+	if d.records.Contested(service.UID, service.Annotations[v1alpha1.AnnotationLastGoodBalancing], d.tracker.Now()) {
+		return errContested
 	}
 	var value any
 	if d.text != "" {
@@ -126,6 +133,7 @@ func (d *Declaration) record(ctx context.Context, service *corev1.Service) error
 		return fmt.Errorf("recording the last good settings: %w", err)
 	}
 	*service = *changed
+	d.records = d.records.After(service.UID, d.text, d.tracker.Now())
 	return nil
 }
 

@@ -39,6 +39,7 @@ func (r *reader) readServices() {
 		namespace := cmp.Or(o.Metadata.Namespace, metav1.NamespaceDefault)
 		addresses := r.addressesOf(o)
 		r.reportSecondFamily(o, addresses)
+		r.reportOmittedFamily(o, addresses)
 		sources[namespace] = append(sources[namespace], r.readEgress(o, namespace, addresses)...)
 		for _, addr := range addresses {
 			owners[addr] = cmp.Or(owners[addr], namespace)
@@ -73,6 +74,27 @@ func (r *reader) reportSecondFamily(o manifest.Object, addresses []netip.Addr) {
 			r.Warnf(o.Pos, "Service %.60q has only %s, and can gain an address of the other family; "+
 				"to prevent that, first set its ipFamilyPolicy to SingleStack", o.Metadata.Name, addresses[0])
 			return
+		}
+	}
+}
+
+// reportOmittedFamily warns of an address that kube-proxy leaves open and the manager closes.
+func (r *reader) reportOmittedFamily(o manifest.Object, addresses []netip.Addr) {
+	var texts []string
+	if field := o.Spec["loadBalancerSourceRanges"]; field.Decode(&texts) != nil || len(texts) == 0 {
+		texts = strings.Split(o.Metadata.Annotations[corev1.AnnotationLoadBalancerSourceRangesKey], ",")
+	}
+	var networks []netip.Prefix
+	for _, text := range texts {
+		if network, err := netip.ParsePrefix(strings.TrimSpace(text)); err == nil {
+			networks = append(networks, network)
+		}
+	}
+	for _, addr := range addresses {
+		opens := func(network netip.Prefix) bool { return network.Bits() == 0 || network.Addr().Is4() == addr.Is4() }
+		if len(networks) > 0 && !slices.ContainsFunc(networks, opens) {
+			r.Warnf(o.Pos, "%s will admit no client, because the source ranges of Service %.60q omit its family; "+
+				"first add your clients' networks", addr, o.Metadata.Name)
 		}
 	}
 }
