@@ -64,7 +64,7 @@ spec:
         - --namespace=$(NAMESPACE)
         - --pod-uid=$(POD_UID)
         - --metrics-bind-address=[$(HOST_IP)]:7957
-        - --metrics-max-series=20000
+        - --metrics-max-series=0
         - --health-bind-address=127.0.0.1:7958
         - --proc-sys-net=/host/proc/sys/net
         - --state-dir=/run/lvs-operator

@@ -60,7 +60,7 @@ spec:
         - --node-name=$(NODE_NAME)
         - --pod=$(POD_NAMESPACE)/$(POD_NAME)
         - --metrics-bind-address=[$(HOST_IP)]:7960
-        - --metrics-max-series=20000
+        - --metrics-max-series=0
         - --health-bind-address=127.0.0.1:7961
         - --proc-sys-net=/host/proc/sys/net
         - --state-dir=/run/lvs-operator/agent

@@ -31,10 +31,19 @@ func TestMonitoringValues(t *testing.T) {
 }
 
 func TestMaxSeries(t *testing.T) {
-	for _, limit := range []string{"0", "2000000"} {
-		text, err := template(t, "--set-json", "monitoring.maxSeries="+limit)
+	for values, limit := range map[string]string{
+		`{}`:                                   "0",
+		`{"maxSeries":null}`:                   "0",
+		`{"maxSeries":2000000}`:                "2000000",
+		`{"podMonitor":true}`:                  "20000",
+		`{"prometheusRule":true}`:              "20000",
+		`{"grafanaDashboard":true}`:            "20000",
+		`{"podMonitor":true,"maxSeries":0}`:    "0",
+		`{"podMonitor":true,"maxSeries":null}`: "20000",
+	} {
+		text, err := template(t, "--set-json", "monitoring="+values)
 		if got := strings.Count(string(text), "--metrics-max-series="+limit+"\n"); err != nil || got != 2 {
-			t.Errorf("%d containers have the limit %s (%v), want the director and the agent", got, limit, err)
+			t.Errorf("%s: %d containers have the limit %s (%v), want the director and the agent", values, got, limit, err)
 		}
 	}
 }

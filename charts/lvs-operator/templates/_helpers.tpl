@@ -175,9 +175,19 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- with .Values.pool.interface }}{{ if kindIs "map" . }}{{ get . "name" }}{{ else }}{{ . }}{{ end }}{{ end -}}
 {{- end }}
 
-{{/* monitoring.maxSeries as an integer. Null selects the default. */}}
+{{/*
+monitoring.maxSeries as an integer. The series name workloads, and the metrics ports have no authentication, so they
+are off by default unless another value shows that they are collected.
+*/}}
 {{- define "lvs-operator.maxSeries" -}}
-{{- dig "maxSeries" 20000 (.Values.monitoring | default dict) | int64 -}}
+{{- $monitoring := .Values.monitoring | default dict -}}
+{{- if not (kindIs "invalid" $monitoring.maxSeries) -}}
+{{- int64 $monitoring.maxSeries -}}
+{{- else if or $monitoring.podMonitor $monitoring.prometheusRule $monitoring.grafanaDashboard -}}
+20000
+{{- else -}}
+0
+{{- end -}}
 {{- end }}
 
 {{/* Hook annotations for the objects that the Job in crds-upgrade.yaml needs first. */}}

@@ -16,7 +16,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
-	"github.com/lvs-operator/lvs-operator/internal/telemetry/export"
 )
 
 type options struct {
@@ -59,7 +58,8 @@ func parse(args []string, getenv func(string) string) (options, error) {
 	f.StringVar(&o.kubeconfig, "kubeconfig", "", "kubeconfig file (default: the pod's service account)")
 	controlplane.AddFlag(f, &o.controlPlane)
 	f.StringVar(&o.metrics, "metrics-bind-address", "127.0.0.1:7957", "address and port for /metrics; 0 disables it")
-	f.Uint32Var(&o.maxSeries, "metrics-max-series", export.DefaultMaxSeries, "limit for the series about VirtualServers and real servers; 0 disables them")
+	f.Uint32Var(&o.maxSeries, "metrics-max-series", 0,
+		"limit for the series that name VirtualServers, Services and pods, such as 20000; the default of 0 disables them")
 	f.StringVar(&o.health, "health-bind-address", "127.0.0.1:7958", "address and port for /healthz, /readyz and the live data of kubectl lvs; 0 disables them")
 	f.StringVar(&o.sysctls, "proc-sys-net", netns.DefaultSysctls, "mount point of the node's /proc/sys/net")
 	f.StringVar(&o.stateDir, "state-dir", netns.DefaultStateDir, "directory for state that must survive a restart of the process, but not a reboot")

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 
 	"github.com/vishvananda/netlink"
-	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
 	"github.com/lvs-operator/lvs-operator/internal/agent/podegress"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -28,7 +27,6 @@ type egressNode struct {
 
 func newEgressNode(node *repairer, runtime podegress.Runtime, changed wakeup.Signal, log *slog.Logger) egressNode {
 	monitor := podegress.NewMonitor(node.hop, changed.Notify, log)
-	metrics.Registry.MustRegister(monitor)
 	return egressNode{Monitor: monitor, flows: node.hop.Flows(), tracker: podegress.NewTracker(node, runtime, log)}
 }
 

@@ -29,6 +29,8 @@ type Node struct {
 	Director, Agent, Manager *Daemon
 	// FlowCache applies to the next start of the agent.
 	FlowCache bool
+	// DefaultMetrics omits the flag that enables the series which name workloads, from the next start of a daemon.
+	DefaultMetrics bool
 
 	api  objects.Client
 	pods int
@@ -58,14 +60,14 @@ func (r *Rig) AddNode(t *testing.T, host network.Host, labels map[string]string)
 	host.SeparateManagement = host.SeparateManagement || r.SeparateManagement
 	n := &Node{Host: host, api: r.API, FlowCache: *flowCache}
 	n.Director = &Daemon{node: n, component: "director", metricsPort: 7957, healthPort: 7958, command: func(pod *corev1.Pod) []string {
-		return network.DirectorCommand(n.Name, "--pod-uid", string(pod.UID))
+		return network.DirectorCommand(n.Name, n.withSeries("--pod-uid", string(pod.UID))...)
 	}}
 	n.Director.Env = []string{memipvs.JournalEnv + "=" + filepath.Join(network.StateDir(n.Name), "ipvs")}
 	n.Agent = &Daemon{node: n, component: "realserver", metricsPort: 7960, healthPort: 7961, command: func(*corev1.Pod) []string {
 		if n.FlowCache {
-			return network.AgentCommand(n.Name, "--flow-cache")
+			return network.AgentCommand(n.Name, n.withSeries("--flow-cache")...)
 		}
-		return network.AgentCommand(n.Name)
+		return network.AgentCommand(n.Name, n.withSeries()...)
 	}}
 	n.Manager = &Daemon{node: n, component: "manager", metricsPort: 7962, healthPort: 7963, command: func(*corev1.Pod) []string {
 		return []string{network.BinDir + "/manager", "--kubeconfig", network.Kubeconfig("manager"), "--services-without-class"}
@@ -74,6 +76,14 @@ func (r *Rig) AddNode(t *testing.T, host network.Host, labels map[string]string)
 	n.Boot(t)
 	Must(t, r.API.AddNode(t.Context(), host, labels))
 	return n
+}
+
+// withSeries adds the limit that the chart sets if Prometheus is used, because scenarios observe traffic through metrics.
+func (n *Node) withSeries(flags ...string) []string {
+	if n.DefaultMetrics {
+		return flags
+	}
+	return append(flags, "--metrics-max-series=20000")
 }
 
 // Boot is PowerOn without the daemons.

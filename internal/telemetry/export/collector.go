@@ -14,11 +14,12 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
-// DefaultMaxSeries is enough for about 500 ports with four checked servers each.
-const DefaultMaxSeries = 20000
-
-// seriesPerPort is the most series that series.port sends.
-const seriesPerPort = 6
+const (
+	// seriesPerPort is the most series that series.port sends.
+	seriesPerPort = 6
+	// maxSummedPorts bounds the work of a scrape that exports only sums. The chart's limit of 20,000 series reads as many.
+	maxSummedPorts = 20000 / seriesPerPort
+)
 
 func describe(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, append([]string{"namespace", "virtualserver", "service", "vip", "port", "protocol"}, labels...), nil)
@@ -57,7 +58,7 @@ var (
 		"Duration of this director's last attempt of the health check.", "check")
 	checkFailures = describeServer("lvs_server_check_failures_total", "This director's failed attempts of the health check.", "check")
 
-	entries = prometheus.NewDesc("lvs_director_ipvs_entries", "IPVS connection entries of the exported ports, in any state.", nil, nil)
+	entries = prometheus.NewDesc("lvs_director_ipvs_entries", "IPVS connection entries of the VIPs' ports, in any state.", nil, nil)
 	buckets = prometheus.NewDesc("lvs_director_ipvs_buckets", "The largest size of the IPVS hash table.", nil, nil)
 
 	omittedPorts = prometheus.NewDesc("lvs_metrics_omitted_ports",
@@ -87,7 +88,10 @@ type Collector struct {
 	Buckets func(context.Context) (int, error)
 	// SyncScope is director.Director.SyncScope. It is nil for an agent.
 	SyncScope func(vip netip.Addr) (telemetry.SyncScope, bool)
-	// MaxSeries limits the series of ports, servers and checks. 0 disables them.
+	// Egress has an agent's series of egress. It is nil for a director.
+	Egress prometheus.Collector
+	// MaxSeries limits the series of ports, servers and checks. 0 disables them and those of Egress, so that no
+	// series names a workload.
 	MaxSeries int
 	Log       *slog.Logger
 
@@ -102,8 +106,8 @@ func (c *Collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (c *Collector) Collect(out chan<- prometheus.Metric) {
-	if c.MaxSeries == 0 {
-		return
+	if c.MaxSeries > 0 && c.Egress != nil {
+		c.Egress.Collect(out)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
@@ -118,13 +122,32 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 		series{out: out}.flag(readFailed, true)
 		return
 	}
-	agent, budget := c.Director == nil, c.MaxSeries
-	ports, omitted, err := c.read(ctx)
-	if !agent {
-		budget -= len(ports) * seriesPerPort
-	}
+	ports, all, err := c.read(ctx)
 	if err != nil {
 		c.Log.Warn("Failed to read the traffic counters", "error", err)
+	}
+	omitted := all - len(ports)
+	if c.MaxSeries > 0 {
+		omitted += c.collectPorts(out, ports)
+	}
+	if c.Buckets != nil && len(ports) > 0 {
+		series{out: out}.gauge(entries, float64(telemetry.Entries(ports)))
+		if size, err := c.Buckets(ctx); err == nil {
+			series{out: out}.gauge(buckets, float64(size))
+		}
+	}
+	if c.SyncScope != nil && err == nil {
+		c.collectSync(out, ports)
+	}
+	series{out: out}.gauge(omittedPorts, float64(omitted))
+	series{out: out}.flag(readFailed, err != nil)
+}
+
+// collectPorts sends the series of ports and their servers. It returns the number of ports whose servers exceed MaxSeries.
+func (c *Collector) collectPorts(out chan<- prometheus.Metric, ports []telemetry.Port) (omitted int) {
+	agent, budget := c.Director == nil, c.MaxSeries
+	if !agent {
+		budget -= len(ports) * seriesPerPort
 	}
 	for i := range ports {
 		port := &ports[i]
@@ -142,28 +165,23 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 		}
 		needed := 0
 		series{count: &needed}.servers(port, agent)
-		if needed <= budget {
-			budget, omitted = budget-needed, omitted-1
-			to.servers(port, agent)
+		if needed > budget {
+			omitted++
+			continue
 		}
+		budget -= needed
+		to.servers(port, agent)
 	}
-	if c.Buckets != nil && len(ports) > 0 {
-		series{out: out}.gauge(entries, float64(telemetry.Entries(ports)))
-		if size, err := c.Buckets(ctx); err == nil {
-			series{out: out}.gauge(buckets, float64(size))
-		}
-	}
-	if c.SyncScope != nil && err == nil {
-		c.collectSync(out, ports)
-	}
-	series{out: out}.gauge(omittedPorts, float64(omitted))
-	series{out: out}.flag(readFailed, err != nil)
+	return omitted
 }
 
 // read returns the ports whose totals fit into MaxSeries with their traffic, and the number of all ports. The totals
-// take precedence over servers, because alerts depend on them.
+// take precedence over servers, because alerts depend on them. With a MaxSeries of 0, it returns the ports to sum.
 func (c *Collector) read(ctx context.Context) (ports []telemetry.Port, all int, err error) {
 	if c.Director == nil {
+		if c.MaxSeries == 0 {
+			return nil, 0, nil // An agent has no sums.
+		}
 		ports = c.Source.Ports(netip.Addr{})
 		return ports, len(ports), c.Source.Measure(ctx, ports)
 	}
@@ -172,6 +190,9 @@ func (c *Collector) read(ctx context.Context) (ports []telemetry.Port, all int, 
 		return nil, all, nil
 	}
 	limit := c.MaxSeries / seriesPerPort
+	if c.MaxSeries == 0 {
+		limit = maxSummedPorts
+	}
 	for len(vips) > 0 && len(ports) < limit && ctx.Err() == nil {
 		c.Director.AwaitAnnouncements(ctx)
 		ports = append(ports, c.Source.Ports(vips[0])...)

@@ -20,6 +20,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
+const enoughSeries = 20000
+
 // source has identical ports, each with checked servers and one node.
 type source struct {
 	ports, servers int
@@ -104,21 +106,52 @@ func TestOnlyTheActiveDirectorReportsGauges(t *testing.T) {
 		"lvs_server_connections_total": 1 << 40, "lvs_server_received_packets_total": 20, "lvs_server_received_bytes_total": 900,
 		"lvs_server_check_duration_seconds": 0.5, "lvs_server_check_failures_total": 2, "lvs_metrics_omitted_ports": 0, "lvs_metrics_read_failed": 0,
 	}
-	got, _ := scrape(t, &source{ports: 1, servers: 1}, DefaultMaxSeries)
+	got, _ := scrape(t, &source{ports: 1, servers: 1}, enoughSeries)
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("standby (-want +got):\n%s", diff)
 	}
 	want["lvs_virtualserver_active_connections"], want["lvs_virtualserver_ready_servers"], want["lvs_virtualserver_quorum_lost"] = 7, 1, 0
 	want["lvs_server_active_connections"], want["lvs_server_state"], want["lvs_server_weight"] = 7, 1, 3
-	got, _ = scrape(t, &source{ports: 1, servers: 1, announced: true}, DefaultMaxSeries)
+	got, _ = scrape(t, &source{ports: 1, servers: 1, announced: true}, enoughSeries)
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("active (-want +got):\n%s", diff)
 	}
 }
 
+func TestNoSeriesNamesAWorkloadWithoutALimit(t *testing.T) {
+	from := &source{ports: 3, servers: 2, announced: true}
+	log := slog.New(slog.DiscardHandler)
+	got, _ := gather(t, &Collector{
+		Source: from, Director: from, Log: log,
+		Buckets:   func(context.Context) (int, error) { return 4096, nil },
+		SyncScope: func(netip.Addr) (telemetry.SyncScope, bool) { return telemetry.SyncScope{Pool: "default"}, true },
+	})
+	want := map[string]float64{
+		"lvs_director_ipvs_entries": 21, "lvs_director_ipvs_buckets": 4096, "lvs_director_sync_entries": 21, "lvs_director_sync_expected_entries": 21,
+		"lvs_metrics_omitted_ports": 0, "lvs_metrics_read_failed": 0,
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("director (-want +got):\n%s", diff)
+	}
+	got, _ = gather(t, &Collector{Source: from, Log: log})
+	if diff := cmp.Diff(map[string]float64{"lvs_metrics_omitted_ports": 0, "lvs_metrics_read_failed": 0}, got); diff != "" {
+		t.Errorf("agent (-want +got):\n%s", diff)
+	}
+}
+
+func TestEgressSeriesNeedALimit(t *testing.T) {
+	egress := prometheus.NewGauge(prometheus.GaugeOpts{Name: "egress", Help: "Stands for the series of egress."})
+	for limit, want := range map[int]bool{0: false, enoughSeries: true} {
+		sums, _ := gather(t, &Collector{Source: &source{}, Egress: egress, MaxSeries: limit, Log: slog.New(slog.DiscardHandler)})
+		if _, got := sums["egress"]; got != want {
+			t.Errorf("with the limit %d, the series is exported: %t, want %t", limit, got, want)
+		}
+	}
+}
+
 // A 0 followed by the true value would show as a spike.
 func TestUnreadCountersAreAbsent(t *testing.T) {
-	got, _ := scrape(t, &source{ports: 1, servers: 1, announced: true, err: errors.New("no reply")}, DefaultMaxSeries)
+	got, _ := scrape(t, &source{ports: 1, servers: 1, announced: true, err: errors.New("no reply")}, enoughSeries)
 	if _, found := got["lvs_virtualserver_connections_total"]; found || got["lvs_metrics_read_failed"] != 1 || got["lvs_virtualserver_ready_servers"] != 1 {
 		t.Errorf("got %v, want the failure and the ready servers, but no counter", got)
 	}
@@ -135,7 +168,7 @@ func TestOnlyExportedSeriesCountTowardTheLimit(t *testing.T) {
 
 func TestStartingDirectorIsNotInspected(t *testing.T) {
 	from := &source{ports: 3, servers: 1, starting: true}
-	if got, _ := scrape(t, from, DefaultMaxSeries); from.described+from.measured > 0 || got["lvs_metrics_omitted_ports"] != 3 {
+	if got, _ := scrape(t, from, enoughSeries); from.described+from.measured > 0 || got["lvs_metrics_omitted_ports"] != 3 {
 		t.Errorf("described %d ports and exported %v, want only 3 omitted ports", from.described, got)
 	}
 }
@@ -156,7 +189,7 @@ func TestScrapeDoesNotOutwaitItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stuck := &stuckSource{release: make(chan struct{})}
 		defer close(stuck.release)
-		collector := &Collector{Source: stuck, MaxSeries: DefaultMaxSeries, Log: slog.New(slog.DiscardHandler)}
+		collector := &Collector{Source: stuck, MaxSeries: enoughSeries, Log: slog.New(slog.DiscardHandler)}
 		go collector.Collect(make(chan prometheus.Metric, 10))
 		synctest.Wait()
 		start := time.Now()
@@ -178,7 +211,7 @@ func TestSeriesLimit(t *testing.T) {
 		if series > limit || from.described != from.measured || from.measured != min(from.ports, limit/seriesPerPort) {
 			t.Fatalf("exported %d series, described %d ports and measured %d", series, from.described, from.measured)
 		}
-		_, all := scrape(t, from, DefaultMaxSeries)
+		_, all := scrape(t, from, enoughSeries)
 		complete := int(sums["lvs_server_state"]) / from.servers
 		if int(sums["lvs_metrics_omitted_ports"]) != from.ports-complete || all <= limit && series != all {
 			t.Fatalf("exported %d of %d series: %v", series, all, sums)
@@ -191,7 +224,7 @@ func TestEveryMetricIsDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sums, _ := scrape(t, &source{ports: 1, servers: 1, announced: true, sent: &telemetry.Volume{}}, DefaultMaxSeries)
+	sums, _ := scrape(t, &source{ports: 1, servers: 1, announced: true, sent: &telemetry.Volume{}}, enoughSeries)
 	for name := range sums {
 		if !strings.Contains(string(page), "`"+name+"`") {
 			t.Errorf("the reference lacks %s", name)

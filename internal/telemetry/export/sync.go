@@ -10,7 +10,7 @@ import (
 
 var (
 	syncEntries = prometheus.NewDesc("lvs_director_sync_entries",
-		"IPVS connection entries of the group's exported ports, while connection sync runs.", []string{"pool", "group", "rack"}, nil)
+		"IPVS connection entries of the group's ports, while connection sync runs.", []string{"pool", "group", "rack"}, nil)
 	syncExpectedEntries = prometheus.NewDesc("lvs_director_sync_expected_entries",
 		"A lower estimate of the entries that the group's standbys should have. Only the active director reports it.",
 		[]string{"pool", "group", "rack"}, nil)

@@ -25,7 +25,7 @@ func TestSyncSeries(t *testing.T) {
 		"a failed read":       {source{ports: 3, err: errors.New("timeout")}, true, map[string]float64{}},
 	} {
 		sums, _ := gather(t, &Collector{
-			Source: &tc.from, Director: &tc.from, MaxSeries: DefaultMaxSeries, Log: slog.New(slog.DiscardHandler),
+			Source: &tc.from, Director: &tc.from, MaxSeries: enoughSeries, Log: slog.New(slog.DiscardHandler),
 			SyncScope: func(vip netip.Addr) (telemetry.SyncScope, bool) {
 				return telemetry.SyncScope{Pool: "default", Group: int(vip.As4()[3] % 2)}, tc.syncing
 			},
