@@ -49,7 +49,7 @@ const (
 )
 
 func TestKubeVIPWorkloads(t *testing.T) {
-	const onlyVIP = `\ncontrolPlane:\n  address: 10.0.0.9\n\n# For a new`
+	const onlyVIP = `\ncontrolPlane:\n  address: 10.0.0.9\n$`
 	pod, ranges := kubeVIP(controlPlane), namedConfigMap("kubevip", globalRange)
 	withArgs := func(env, args string) string { return strings.Replace(kubeVIP(env), "[manager]", "["+args+"]", 1) }
 	fromConfigMap := kubeVIP("cp_enable=true") + "    envFrom: [{configMapRef: {name: env}}]\n"
@@ -133,7 +133,7 @@ func TestKubeVIPWithBGP(t *testing.T) {
 	routed := func(env string) string { return kubeVIP(controlPlane + "bgp_enable=true " + env) }
 	services := kubeVIP("svc_enable=true bgp_enable=true bgp_peers=10.0.0.1:1") + namedConfigMap("kubevip", globalRange)
 	expectAll(t, map[string]importCase{
-		"defaults":       {routed("bgp_peeraddress=10.0.0.1"), 0, `localASN: 65000.*asn: 65000.*announce: Both\n\n# For a new`},
+		"defaults":       {routed("bgp_peeraddress=10.0.0.1"), 0, `localASN: 65000.*asn: 65000.*announce: Both\n$`},
 		"no peer":        {routed("annotation=metal"), 2, `no valid peer`},
 		"invalid peer":   {routed("bgp_peers=10.0.0.1:1,unnumbered:eth0,10.0.0.2:x"), 2, `entry 2.*entry 3`},
 		"other family":   {routed("bgp_peers=[2001:db8::1]:1"), 0, `no peer receives the IPv4 range.*address: 2001:db8::1`},

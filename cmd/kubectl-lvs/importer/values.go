@@ -17,11 +17,6 @@ import (
 
 const valuesHeading = "# Values for the lvs-operator chart. Merge them into your values file: Helm replaces lists such as pool.allow.\n"
 
-// valuesAdvice only names the recommended values, because the output must not override the choices in the file that it is merged into.
-var valuesAdvice = `
-# For a new installation, start from a copy of the chart's examples/values.yaml, which has the recommended values.
-# See ` + manual.Cite("docs/guides/install.md#install-with-helm") + ".\n"
-
 // values are the chart values that an import can set.
 type values struct {
 	Range        []v1alpha1.AddressRange `json:"range,omitempty"`
@@ -67,7 +62,7 @@ func (r Result) Values() ([]byte, error) {
 		v.Pool["name"] = r.Pool.Name
 	}
 	data, err = yaml.Marshal(v)
-	return []byte(valuesHeading + string(data) + valuesAdvice), err
+	return []byte(valuesHeading + string(data)), err
 }
 
 // chartValues returns the values outside pool.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
-	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/manual"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
 	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 )
@@ -36,7 +35,7 @@ type checklistItem struct {
 
 // Advise returns the items of the production checklist that an installation lacks, each named after its setting.
 func Advise(f *Facts, in *Installation) (results []Result) {
-	for _, item := range slices.Concat(componentItems(f, in), poolItems(f, in), workloadItems(in)) {
+	for _, item := range slices.Concat(componentItems(f, in), poolItems(f)) {
 		if len(item.lacking) > 0 {
 			advice := f.byInstaller(item.advice, item.withoutChart())
 			results = append(results, Result{Name: item.setting, Status: Advice, Message: summarize(item.lacking) + ": " + advice})
@@ -69,22 +68,12 @@ func componentItems(f *Facts, in *Installation) []checklistItem {
 	namespace := "namespace " + f.Operator
 	return []checklistItem{
 		{
-			"director.connectionTableBits", "the IPVS table is so small that many connections slow all traffic of the node; " +
-				"set it to 20 and reboot, or see " + sizingGuide,
-			f.smallTables(),
-		},
-		{
-			"monitoring.podMonitor", "has no PodMonitor; set it to true, unless Prometheus finds the pods in another way",
+			"monitoring.podMonitor", "has no PodMonitor; set it to true, or set monitoring.maxSeries if Prometheus finds the pods in another way",
 			when(in.LacksPodMonitor, namespace),
 		},
 		{
 			"monitoring.prometheusRule", "has no PrometheusRule; set it to true or load alerts.yaml, or nothing reports that all directors are down",
 			when(in.LacksPrometheusRule, namespace),
-		},
-		{
-			"services.excludedStandby", "set it to true, so that a node that is excluded from load balancers can be the standby " +
-				"of a lone director; open the firewalls of those nodes first",
-			when(f.excludesSomeNodes() && in.managerLacks("--excluded-standby"), "the manager"),
 		},
 		{
 			"services.withoutClass", "set it to true, or Services without a loadBalancerClass stay pending",
@@ -103,7 +92,7 @@ func underusesKubeProxy(f *Facts, in *Installation) bool {
 	if cilium.ReplacesProxy(f.Cilium.Value) || !in.managerLacks("--internal-clients=ClusterProxy") {
 		return false
 	}
-	if in.managerLacks("--internal-clients=Auto") {
+	if !in.managerLacks("--internal-clients=Directors") {
 		return true
 	}
 	keepsDirectors := slices.ContainsFunc(in.VirtualServers.Items, func(vs v1alpha1.VirtualServer) bool {
@@ -138,7 +127,7 @@ func selectsPeersByLabel(policy networkingv1.NetworkPolicy) bool {
 	return slices.ContainsFunc(peers, func(peer networkingv1.NetworkPolicyPeer) bool { return peer.IPBlock == nil })
 }
 
-func poolItems(f *Facts, in *Installation) []checklistItem {
+func poolItems(f *Facts) []checklistItem {
 	pools := func(lacks func(*v1alpha1.DirectorPool) bool) (names []string) {
 		for i := range f.Pools.Items {
 			names = append(names, when(lacks(&f.Pools.Items[i]), "DirectorPool "+f.Pools.Items[i].Name)...)
@@ -147,13 +136,6 @@ func poolItems(f *Facts, in *Installation) []checklistItem {
 	}
 	isVirtual := slices.ContainsFunc(f.Nodes.Value.Items, func(node corev1.Node) bool { return node.Labels[hypervisorLabel] == "true" })
 	return []checklistItem{
-		{
-			"pool.election.groups", "one node carries every VIP; only if that is too much traffic for it, replace the pool as described in " +
-				manual.Cite("docs/guides/sizing.md#change-the-number-of-groups"),
-			pools(func(p *v1alpha1.DirectorPool) bool {
-				return p.Spec.BGP == nil && len(p.Spec.Gateways) == 0 && p.Spec.Election.Groups <= 1 && in.addressCount(p.Name) > 1
-			}),
-		},
 		{
 			"pool.ipvs.tcpTimeout", "set it to 3h, or idle connections can end before their first TCP keepalive",
 			pools(func(p *v1alpha1.DirectorPool) bool {
@@ -185,59 +167,4 @@ func poolItems(f *Facts, in *Installation) []checklistItem {
 			pools(func(p *v1alpha1.DirectorPool) bool { return p.Spec.BGP != nil && p.Spec.BGP.Withdraw == "" }),
 		},
 	}
-}
-
-func (in *Installation) addressCount(pool string) int {
-	addresses := map[v1alpha1.IPAddress]bool{}
-	for i := range in.VirtualServers.Items {
-		if spec := &in.VirtualServers.Items[i].Spec; spec.DirectorPoolName == pool {
-			for _, address := range spec.Addresses {
-				addresses[address] = true
-			}
-		}
-	}
-	return len(addresses)
-}
-
-func workloadItems(in *Installation) []checklistItem {
-	servers := func(lacks func(*v1alpha1.VirtualServerSpec) bool) (names []string) {
-		for i := range in.VirtualServers.Items {
-			vs := &in.VirtualServers.Items[i]
-			name := "VirtualServer " + vs.Namespace + "/" + vs.Name
-			if service := vs.Labels[v1alpha1.LabelService]; service != "" {
-				name = "Service " + vs.Namespace + "/" + service
-			}
-			// A delegated Service has no settings of its own.
-			if vs.Spec.ForwardingMethod != v1alpha1.ForwardingMethodClusterProxy && lacks(&vs.Spec) {
-				names = append(names, name)
-			}
-		}
-		slices.Sort(names)
-		return slices.Compact(names)
-	}
-	return []checklistItem{
-		{
-			"whenAllFail", "if a check selects a database primary, set Stop in the VirtualServer or in its Service's " +
-				"balancing annotation, or replicas can receive writes",
-			servers(mayWriteToReplicas),
-		},
-		{"healthChecks[].target", "add a TCP check with VirtualAddress, or a host without the VIP passes its checks", servers(trustsHostsVIP)},
-	}
-}
-
-// mayWriteToReplicas recognizes checked pods on the ports of MySQL, PostgreSQL, Redis and MongoDB. Hosts default to Stop.
-func mayWriteToReplicas(spec *v1alpha1.VirtualServerSpec) bool {
-	databasePorts := []int32{3306, 5432, 6379, 27017}
-	isDatabase := slices.ContainsFunc(spec.Ports, func(p v1alpha1.Port) bool { return slices.Contains(databasePorts, p.Port) })
-	onlyPods := len(spec.RealServers) == 0 && spec.NodeSelector == nil && spec.SorryServer == nil
-	return isDatabase && onlyPods && len(spec.HealthChecks) > 0 && spec.WhenAllFail == ""
-}
-
-func trustsHostsVIP(spec *v1alpha1.VirtualServerSpec) bool {
-	direct := spec.ForwardingMethod != v1alpha1.ForwardingMethodNAT && spec.ForwardingMethod != v1alpha1.ForwardingMethodTUN
-	hasTCP := slices.ContainsFunc(spec.Ports, func(p v1alpha1.Port) bool { return p.Protocol == v1alpha1.ProtocolTCP })
-	checksVIP := slices.ContainsFunc(spec.HealthChecks, func(c v1alpha1.HealthCheck) bool {
-		return c.Target == v1alpha1.HealthCheckVirtualAddress || c.Type == v1alpha1.HealthCheckVIP
-	})
-	return direct && hasTCP && len(spec.RealServers) > 0 && !checksVIP
 }

@@ -37,7 +37,7 @@ func newSite() site {
 		Ports: []v1alpha1.Port{{Port: 5432, Protocol: v1alpha1.ProtocolTCP}},
 	}}}
 	s.pool = &s.Pools.Items[0].Spec
-	s.pool.Election.Groups = 6
+	s.pool.Election.Groups = 1
 	s.pool.IPVS.TCPTimeout.Duration = 3 * time.Hour
 	s.vs = &s.in.VirtualServers.Items[0].Spec
 	s.manager = &s.in.Pods.Items[1].Spec.Containers[0]
@@ -46,10 +46,6 @@ func newSite() site {
 
 type changes []func(site)
 
-func oneGroup(s site)    { s.pool.Election.Groups = 1 }
-func roundRobin(s site)  { s.vs.Scheduler = v1alpha1.SchedulerWeightedRoundRobin }
-func checked(s site)     { s.vs.HealthChecks = []v1alpha1.HealthCheck{{Type: v1alpha1.HealthCheckTCP}} }
-func hosts(s site)       { s.vs.RealServers = []v1alpha1.RealServer{{Address: "192.0.2.9"}} }
 func withBGP(s site)     { s.pool.BGP = &v1alpha1.BGP{Peers: []v1alpha1.BGPPeer{{}}} }
 func ciliumProxy(s site) { s.Cilium.Value = map[string]string{"kube-proxy-replacement": "true"} }
 
@@ -65,23 +61,10 @@ func virtualNodes(s site) {
 	s.Nodes.Value.Items = []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{hypervisorLabel: "true"}}}}
 }
 
-func ordinaryNode(s site) { s.Nodes.Value.Items = append(s.Nodes.Value.Items, corev1.Node{}) }
-
-func excludedNode(s site) {
-	labels := map[string]string{corev1.LabelNodeExcludeBalancers: ""}
-	s.Nodes.Value.Items = append(s.Nodes.Value.Items, corev1.Node{ObjectMeta: metav1.ObjectMeta{Labels: labels}})
-}
-
 func policyFrom(peer networkingv1.NetworkPolicyPeer) func(site) {
 	rules := []networkingv1.NetworkPolicyIngressRule{{From: []networkingv1.NetworkPolicyPeer{peer}}}
 	return func(s site) {
 		s.in.NetworkPolicies.Items = []networkingv1.NetworkPolicy{{Spec: networkingv1.NetworkPolicySpec{Ingress: rules}}}
-	}
-}
-
-func buckets(count int64) func(site) {
-	return func(s site) {
-		s.Directors = []v1alpha1.Director{{Status: v1alpha1.DirectorStatus{ConnectionTableSize: count}}}
 	}
 }
 
@@ -93,16 +76,9 @@ func TestAdvise(t *testing.T) {
 	}{
 		{nil, ""},
 		{changes{func(s site) { s.in.Pods.Items = nil }}, ""},
-		{changes{buckets(4096)}, "director.connectionTableBits"},
-		{changes{buckets(1 << 16)}, ""},
-		{changes{buckets(0)}, ""},
 		{changes{func(s site) { s.in.LacksPodMonitor = true }}, "monitoring.podMonitor"},
 		{changes{func(s site) { s.in.LacksPrometheusRule = true }}, "monitoring.prometheusRule"},
 		{changes{func(s site) { s.manager.Args = s.manager.Args[1:] }}, "services.withoutClass"},
-		{changes{ordinaryNode, excludedNode}, "services.excludedStandby"},
-		{changes{ordinaryNode, excludedNode, func(s site) { s.manager.Args = append(s.manager.Args, "--excluded-standby") }}, ""},
-		{changes{ordinaryNode, ordinaryNode}, ""},
-		{changes{excludedNode, excludedNode}, ""},
 		{changes{ofService, byLabel}, "services.internalClients"},
 		{changes{ofService, byLabel, ciliumProxy}, ""},
 		{changes{ofService, byLabel, func(s site) { s.manager.Args = append(s.manager.Args, "--internal-clients=ClusterProxy") }}, ""},
@@ -111,23 +87,14 @@ func TestAdvise(t *testing.T) {
 		{changes{internalClients("Directors")}, "services.internalClients"},
 		{changes{internalClients("Directors"), ciliumProxy}, ""},
 		{changes{internalClients("ClusterProxy")}, ""},
+		{changes{func(s site) { s.manager.Args = s.manager.Args[:1] }}, ""},
 		{changes{func(s site) { s.pool.IPVS.TCPTimeout.Duration = time.Hour }}, "pool.ipvs.tcpTimeout"},
-		{changes{oneGroup}, "pool.election.groups"},
-		{changes{oneGroup, func(s site) { s.pool.Gateways = []v1alpha1.Gateway{{}} }}, ""},
-		{changes{oneGroup, func(s site) { s.vs.Addresses = s.vs.Addresses[:1] }}, ""},
 		{changes{func(s site) { s.pool.IPVS.TCPTimeout.Duration = 15 * time.Minute }}, "pool.ipvs.tcpTimeout"},
 		{changes{virtualNodes}, "pool.gossip.probeInterval"},
 		{changes{virtualNodes, func(s site) { s.pool.Gossip.ProbeInterval.Duration = time.Second }}, ""},
-		{changes{oneGroup, withBGP}, "pool.bgp.peers[].bfd pool.bgp.withdraw"},
+		{changes{withBGP}, "pool.bgp.peers[].bfd pool.bgp.withdraw"},
 		{changes{withBGP, func(s site) { s.pool.BGP.Withdraw = v1alpha1.WithdrawNever }}, "pool.bgp.peers[].bfd"},
 		{changes{withBGP, func(s site) { s.pool.BGP.Peers[0].GracefulRestart = &v1alpha1.BGPGracefulRestart{} }}, "pool.bgp.withdraw"},
-		{changes{roundRobin}, ""},
-		{changes{checked}, "whenAllFail"},
-		{changes{checked, func(s site) { s.vs.ForwardingMethod = v1alpha1.ForwardingMethodClusterProxy }}, ""},
-		{changes{checked, func(s site) { s.vs.WhenAllFail = v1alpha1.WhenAllFailStop }}, ""},
-		{changes{checked, hosts}, "healthChecks[].target"},
-		{changes{checked, hosts, func(s site) { s.vs.HealthChecks[0].Target = v1alpha1.HealthCheckVirtualAddress }}, ""},
-		{changes{hosts, func(s site) { s.vs.ForwardingMethod = v1alpha1.ForwardingMethodNAT }}, ""},
 		{changes{func(s site) { s.in.Gaps = []string{"forbidden"} }}, "checklist"},
 	} {
 		s := newSite()
@@ -142,6 +109,30 @@ func TestAdvise(t *testing.T) {
 		}
 		if got := strings.Join(names, " "); got != tc.want {
 			t.Errorf("case %d: got %q, want %q", i, got, tc.want)
+		}
+	}
+}
+
+func TestHealthyDefaultInstallationNeedsNothing(t *testing.T) {
+	s := newSite()
+	s.Facts = healthyInstallation()
+	s.Version = "v1.34.0"
+	s.Namespace.Value.Name = s.Operator // As created by helm install --create-namespace, without a label.
+	s.Nodes.Value.Items[1].Labels = map[string]string{corev1.LabelNodeExcludeBalancers: ""}
+	s.Pools.Items[0].Spec = *s.pool
+	s.manager.Args = []string{"--services-without-class"}
+	s.vs.HealthChecks = []v1alpha1.HealthCheck{{Type: v1alpha1.HealthCheckTCP}}
+	for _, node := range []string{"a", "b"} {
+		s.Directors = append(s.Directors, v1alpha1.Director{
+			ObjectMeta: metav1.ObjectMeta{Name: node},
+			Spec:       v1alpha1.DirectorSpec{DirectorPoolName: "default"},
+			Status:     v1alpha1.DirectorStatus{ConnectionTableSize: 4096},
+		})
+		s.Tables = append(s.Tables, ConnectionTable{Node: node, Entries: 1000, Buckets: 4096})
+	}
+	for _, result := range append(Evaluate(s.Facts, nil), Advise(s.Facts, s.in)...) {
+		if result.Status != OK {
+			t.Errorf("unexpected result: %+v", result)
 		}
 	}
 }

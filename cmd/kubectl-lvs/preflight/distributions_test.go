@@ -49,17 +49,22 @@ func wantWarning(t *testing.T, name string, f *Facts, want string) {
 
 func TestOneDirectorAmongSeveralNodes(t *testing.T) {
 	const value, other = "services.excludedStandby: true", "services.directors above 1"
-	for name, tc := range map[string]struct{ excluded, directors, want string }{
-		"beside excluded nodes":          {"bc", "a", value},
-		"beside an ordinary node":        {"c", "a", other},
-		"among only excluded nodes":      {"abc", "a", other},
-		"with a standby":                 {"bc", "ab", ""},
-		"planned beside excluded nodes":  {"bc", "", value},
-		"planned on two ordinary nodes":  {"c", "", ""},
-		"planned on only excluded nodes": {"abc", "", ""},
+	const refusal = "--excluded-standby=false"
+	for name, tc := range map[string]struct{ excluded, directors, flag, want string }{
+		"beside excluded nodes":          {"bc", "a", "--excluded-standby=true", other},
+		"beside refused nodes":           {"bc", "a", refusal, value},
+		"beside an ordinary node":        {"c", "a", refusal, other},
+		"among only excluded nodes":      {"abc", "a", refusal, other},
+		"with a standby":                 {"bc", "ab", refusal, ""},
+		"planned beside excluded nodes":  {"bc", "", "", ""},
+		"planned on two ordinary nodes":  {"c", "", "", ""},
+		"planned on only excluded nodes": {"abc", "", "", ""},
 	} {
 		f := threeNodes(corev1.LabelNodeExcludeBalancers, tc.excluded)
 		installOn(f, tc.directors)
+		if tc.flag != "" {
+			f.Components.Pods.Value.Items = []corev1.Pod{{Spec: corev1.PodSpec{Containers: []corev1.Container{{Args: []string{tc.flag}}}}}}
+		}
 		wantWarning(t, name, f, tc.want)
 	}
 }

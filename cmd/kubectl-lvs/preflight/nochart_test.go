@@ -26,9 +26,11 @@ func TestManifestsGetNoChartValues(t *testing.T) {
 	s.Nodes.Value.Items[1].Labels = map[string]string{corev1.LabelNodeExcludeBalancers: ""}
 	s.Services.Value.Items = []corev1.Service{{Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer}}}
 	s.Directors = []v1alpha1.Director{{Spec: v1alpha1.DirectorSpec{DirectorPoolName: "default"}}}
-	s.Directors[0].Name, s.Directors[0].Status.ConnectionTableSize = "a", 4096
+	s.Directors[0].Name = "a"
 	s.CalicoBPF.Value = true
-	s.manager.Args = nil
+	s.manager.Args = []string{"--internal-clients=Directors", "--excluded-standby=false"}
+	s.Components.Pods.Value.Items[managerA].Spec.Containers = []corev1.Container{*s.manager}
+	s.Tables = []ConnectionTable{{Node: "a", Entries: 100_000, Buckets: 4096}}
 	s.in.LacksPodMonitor, s.in.LacksPrometheusRule = true, true
 	results := Advise(s.Facts, s.in)
 	runsOther("quay.io/metallb/speaker", 7956)(s)

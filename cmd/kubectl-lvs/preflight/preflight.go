@@ -140,6 +140,8 @@ func (f *Facts) podSecurity() (Status, string) {
 		return Failed, fmt.Sprintf("namespace %s enforces the level %s; run: %s", f.Operator, level, fix)
 	case f.Namespace.Value.Name == "":
 		return OK, "namespace " + f.Operator + " does not exist yet; after you create it, run: " + fix
+	case len(f.Components.Pods.Value.Items) > 0:
+		return OK, "the cluster's default level has admitted the operator's pods"
 	default:
 		return Warning, "the cluster's default level applies; run: " + fix
 	}

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 )
 
 const (
@@ -19,28 +20,21 @@ func isExcluded(node corev1.Node) bool {
 	return excluded
 }
 
-// excludesSomeNodes reports whether services.excludedStandby can have an effect. If all nodes are excluded, the manager
-// chooses a standby without it.
-func (f *Facts) excludesSomeNodes() bool {
-	nodes := f.Nodes.Value.Items
-	return slices.ContainsFunc(nodes, isExcluded) && slices.ContainsFunc(nodes, func(node corev1.Node) bool { return !isExcluded(node) })
+// refusesExcludedStandby reports whether a manager runs with services.excludedStandby set to false.
+func (f *Facts) refusesExcludedStandby() bool {
+	refusal := cluster.Setting{Flag: "--excluded-standby=false"}
+	return slices.ContainsFunc(f.Components.Pods.Value.Items, func(pod corev1.Pod) bool { return refusal.IsIn(&pod.Spec) })
 }
 
-// standbys warns of each pool with one director among several nodes. Before the installation, it predicts the manager's choice.
+// standbys warns of each pool with one director among several nodes.
 func (f *Facts) standbys() (warnings []Result) {
 	nodes := f.usableNodes()
 	if len(nodes) < 2 {
 		return nil // The check of the nodes reports that.
 	}
 	allowStandby := "the other nodes have the label " + corev1.LabelNodeExcludeBalancers + "; open their firewalls, and " +
-		f.byInstaller("set the chart value services.excludedStandby: true", "give the manager the flag --excluded-standby")
+		f.byInstaller("set the chart value services.excludedStandby: true", "remove the manager's flag --excluded-standby=false")
 	ordinary := slices.DeleteFunc(slices.Clone(nodes), isExcluded)
-	// With a control plane VIP, all control plane nodes become directors, whatever their labels.
-	isPlanned := len(f.Pools.Items) == 0 && f.PoolsGap == "" && !f.ControlPlane.VIP.IsValid()
-	if isPlanned && len(ordinary) == 1 {
-		message := fmt.Sprintf("by default, only %s becomes a director, so there is no failover; %s", ordinary[0].Name, allowStandby)
-		return []Result{{standbyCheck, Warning, message}}
-	}
 	for i := range f.Pools.Items {
 		pool := f.Pools.Items[i].Name
 		directors := f.directorsOf(pool)
@@ -49,7 +43,7 @@ func (f *Facts) standbys() (warnings []Result) {
 		}
 		remedy := "the manager needs " + f.byInstaller("services.directors", "--directors") + " above 1, " +
 			"and a second node that the pool selects; if you label the directors yourself, run: "
-		if len(ordinary) == 1 && ordinary[0].Name == directors[0].Name {
+		if len(ordinary) == 1 && ordinary[0].Name == directors[0].Name && f.refusesExcludedStandby() {
 			remedy = allowStandby + "; if you label the directors yourself, run instead: "
 		}
 		message := fmt.Sprintf("%s is the only director of DirectorPool %s, so there is no failover; ", directors[0].Name, pool)

@@ -16,8 +16,6 @@ import (
 const (
 	// maxEntriesPerBucket is also the threshold of the alert LVSHashTableTooSmall.
 	maxEntriesPerBucket = 4
-	// defaultBuckets is the size on most kernels. About 140 new TCP connections per second reach the threshold.
-	defaultBuckets = 1 << 12
 	// maxPortableBits is the most that the chart allows. Before Linux 6.5, a higher value selects the default.
 	maxPortableBits = 20
 )
@@ -50,6 +48,7 @@ func (f *Facts) gatherDirectors(ctx context.Context, c *cluster.Client) {
 	}
 }
 
+// connectionTables compares the load with the largest table that the kernel allows, because a table that grows needs no setting.
 func (f *Facts) connectionTables() (Status, string) {
 	fullest := slices.MaxFunc(f.Tables, func(a, b ConnectionTable) int { return cmp.Compare(a.Entries*b.Buckets, b.Entries*a.Buckets) })
 	message := fmt.Sprintf("%s has %d entries in %d buckets", fullest.Node, fullest.Entries, fullest.Buckets)
@@ -57,18 +56,13 @@ func (f *Facts) connectionTables() (Status, string) {
 		return OK, message
 	}
 	needed := max(maxPortableBits, bits.Len64(uint64(fullest.Entries))-1)
-	message = fmt.Sprintf("%s; set conn_tab_bits=%d on each director as in %s, and reboot", message, needed, sizingGuide)
+	remedy := fmt.Sprintf("set conn_tab_bits=%d on each director", needed)
+	if needed == maxPortableBits {
+		remedy = f.byInstaller(fmt.Sprintf("set the chart value director.connectionTableBits: %d, or %s,", needed, remedy), remedy)
+	}
+	message = fmt.Sprintf("%s; %s as in %s, and reboot", message, remedy, sizingGuide)
 	if needed > maxPortableBits {
 		message += fmt.Sprintf("; before Linux 6.5, the maximum is %d", maxPortableBits)
 	}
 	return Warning, message
-}
-
-// smallTables names directors whatever their load, because a change needs reboots.
-func (f *Facts) smallTables() (names []string) {
-	for i := range f.Directors {
-		size := f.Directors[i].Status.ConnectionTableSize
-		names = append(names, when(size > 0 && size <= defaultBuckets, "Director "+f.Directors[i].Name)...)
-	}
-	return names
 }
