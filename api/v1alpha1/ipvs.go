@@ -5,8 +5,8 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 // IPVSSettings are node-wide IPVS settings.
 type IPVSSettings struct {
 	// tcpTimeout is the idle timeout of an established TCP connection, in whole seconds. Defaults
-	// to 15m. Clients must send keepalives more often than this. The valid range is 1s to 744h.
-	// +kubebuilder:default="15m"
+	// to 3h, which outlasts the 2h before Linux sends its first keepalive. The valid range is 1s to 744h.
+	// +kubebuilder:default="3h"
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
 	// +kubebuilder:validation:Pattern=`^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$`

@@ -67,12 +67,12 @@ services:
   #
   # The class of an existing Service is immutable.
   extraClasses: []
-  # What forwards connections from pods and nodes: `Directors`, `ClusterProxy` or `Auto`. `Auto` is recommended, and
-  # uses kube-proxy for Services that need no feature of the directors. A change can end those connections. See
+  # What forwards connections from pods and nodes: `Directors`, `ClusterProxy` or `Auto`. `Auto` uses kube-proxy for
+  # Services that need no feature of the directors. A change can end those connections. See
   # docs/guides/traffic-policies.md.
   #
   # With ClusterProxy, NetworkPolicies treat client pods as they do behind MetalLB.
-  internalClients: Directors
+  internalClients: Auto
   # `ClusterProxy` lets kube-proxy forward the Services that need no feature of the directors, for nodes behind a VPN or
   # an anti-spoofing filter. Pods then do not see the client's address. A change can end open connections.
   #
@@ -88,10 +88,11 @@ services:
   # directors.
   directors: 3
   # Lets a node that is excluded from load balancers, such as a control plane node, become the standby if only one other
-  # node can be a director. This is recommended; open that node's firewall first. A change can move directors.
+  # node can be a director. Its firewall must admit the same traffic as that of a worker. A change can move
+  # directors.
   #
   # Such a node has the label node.kubernetes.io/exclude-from-external-load-balancers.
-  excludedStandby: false
+  excludedStandby: true
   # Load balancers whose Service annotations are honored. A change can give a Service another address.
   #
   # The annotations of lvs-operator.io take precedence.
@@ -144,8 +145,6 @@ manager:
 
 # The DaemonSet that programs IPVS and announces the VIPs. A change replaces the directors one at a time, and each
 # hands its VIPs over first.
-#
-# With BGP, that can remove every route. See docs/guides/bgp.md#replace-directors-one-at-a-time.
 director:
   # Nodes that run a director. A change removes a director that no longer matches, without waiting for a new one. Helm
   # merges your keys with the default:
@@ -259,12 +258,15 @@ flowCache:
   # Flows that each node caches. Each takes 232 bytes of the agent's memory limit.
   maxFlows: 65536
 
-# See docs/guides/monitoring.md. A change does not affect traffic.
+# See docs/guides/monitoring.md. A change does not affect traffic, but can replace directors and agents through
+# `maxSeries`.
 monitoring:
-  # Limits the traffic series of each director and agent. 0 disables them. A change replaces those pods.
+  # Limits the traffic series of each director and agent. These series, and those of egress, name namespaces, Services
+  # and pods to anyone who can reach the metrics ports, and 0 disables them. It defaults to 20000 with `podMonitor`,
+  # `prometheusRule` or `grafanaDashboard`, and otherwise to 0. A change replaces those pods.
   #
   # A port needs up to 6 series, each of its servers 6, and each check of a server 2.
-  maxSeries: 20000
+  maxSeries: null
   # Creates a PodMonitor for the Prometheus Operator.
   podMonitor: false
   # Creates a PrometheusRule with the alerts.
@@ -358,7 +360,7 @@ pool:
   gossip: {}
   # The timing of ARP and NDP announcements, such as `{refreshInterval: 10s}`.
   announcement: {}
-  # IPVS settings, such as `{tcpTimeout: 3h}`. A shorter timeout ends idle connections.
+  # IPVS settings, such as `{udpTimeout: 1m}`. `tcpTimeout` defaults to `3h`. A shorter timeout ends idle connections.
   #
   # {persistenceAtZeroWeight: Keep} keeps persistent clients with a drained server, but also with a quiesced one that
   # has failed.

@@ -1231,10 +1231,10 @@ spec:
                       rule: duration(self) >= duration('1s') && duration(self) <=
                         duration('744h') && !self.contains('.') && !self.contains('ms')
                   tcpTimeout:
-                    default: 15m
+                    default: 3h
                     description: |-
                       tcpTimeout is the idle timeout of an established TCP connection, in whole seconds. Defaults
-                      to 15m. Clients must send keepalives more often than this. The valid range is 1s to 744h.
+                      to 3h, which outlasts the 2h before Linux sends its first keepalive. The valid range is 1s to 744h.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string

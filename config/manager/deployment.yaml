@@ -70,6 +70,8 @@ spec:
         - --read-annotations=cilium,kube-vip,metallb,purelb
         - --directors=3
         - --director-labels=lvs-operator.io/director=true
+        - --excluded-standby=true
+        - --internal-clients=Auto
         - --log-level=info
         env:
         - name: NAMESPACE

@@ -29,7 +29,7 @@ func (c choice) annotationFor(node *corev1.Node, nodes []corev1.Node) string {
 	return chosenRegular
 }
 
-// allowsStandby is false by default beside ordinary nodes, because the firewall of the others may be unprepared.
+// allowsStandby needs no permission if all nodes are excluded, because the first director is then an excluded node too.
 func (c choice) allowsStandby(nodes []corev1.Node) bool {
 	return c.excludedStandby || !slices.ContainsFunc(nodes, func(node corev1.Node) bool { return !isExcluded(&node) })
 }

@@ -50,7 +50,7 @@ func (r *release) chartFile() string {
 }
 
 // buildChart packs the chart itself, because helm package cannot change the default image. It also adds
-// the starting values as a file of their own.
+// examples/values.yaml as a file of their own.
 func (r *release) buildChart(context.Context) error {
 	chart, err := readTree(filepath.Join(r.tools.Root, "charts", "lvs-operator"), "lvs-operator")
 	if err != nil {

@@ -6,14 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-containerregistry/pkg/name"
 	"sigs.k8s.io/yaml"
 
 	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
 )
 
-func TestReleaseHasTheStartingValuesWithoutAnImage(t *testing.T) {
+func TestReleaseHasTheExampleValuesWithoutAnImage(t *testing.T) {
 	image, err := name.NewTag("registry.invalid/lvs-operator:v1.0.0")
 	if err != nil {
 		t.Fatal(err)
@@ -26,13 +25,11 @@ func TestReleaseHasTheStartingValuesWithoutAnImage(t *testing.T) {
 	if err := r.write(out); err != nil {
 		t.Fatal(err)
 	}
-	want := readValues(t, "../../charts/lvs-operator/examples/values.yaml")
-	delete(want, "image")
-	if diff := cmp.Diff(want, readValues(t, filepath.Join(out, "values.yaml"))); diff != "" {
-		t.Errorf("values.yaml (-want +got):\n%s", diff)
+	if values := readValues(t, filepath.Join(out, "values.yaml")); len(values) > 0 {
+		t.Errorf("values.yaml sets %v, want nothing", values)
 	}
-	if text := string(r.artifacts["values.yaml"]); strings.Contains(text, "image") {
-		t.Errorf("values.yaml still mentions the image:\n%s", text)
+	if text := string(r.artifacts["values.yaml"]); strings.Contains(text, "image") || !strings.Contains(text, "\n#range: ") {
+		t.Errorf("values.yaml still mentions the image, or lacks the range:\n%s", text)
 	}
 	if sums := string(r.artifacts["checksums.txt"]); !strings.Contains(sums, "  values.yaml\n") {
 		t.Errorf("the checksums lack values.yaml:\n%s", sums)

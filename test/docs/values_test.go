@@ -47,10 +47,10 @@ func TestValuesBlocksHoldChartValues(t *testing.T) {
 }
 
 const (
-	// startingValues is the file that users copy. It recommends values that differ from the defaults, which must stay as they were released.
-	startingValues = "charts/lvs-operator/examples/values.yaml"
-	copyCommand    = "cp " + startingValues + " values.yaml\n"
-	checklist      = "docs/guides/production.md"
+	// exampleValues is the file that users copy.
+	exampleValues = "charts/lvs-operator/examples/values.yaml"
+	copyCommand   = "cp " + exampleValues + " values.yaml\n"
+	checklist     = "docs/guides/production.md"
 )
 
 // checklistItem captures the name of a setting, and the value that the checklist gives it.
@@ -84,7 +84,7 @@ func TestOneInstallationIsRecommended(t *testing.T) {
 	}
 }
 
-func TestInstallationsCopyTheStartingValues(t *testing.T) {
+func TestInstallationsCopyTheExampleValues(t *testing.T) {
 	for _, page := range []string{
 		"README.md", "docs/quickstart.md", "docs/guides/install.md", "docs/guides/from-keepalived.md", "docs/guides/from-metallb.md",
 	} {
@@ -94,61 +94,24 @@ func TestInstallationsCopyTheStartingValues(t *testing.T) {
 	}
 }
 
-// recommendedValues returns the starting values that a user need not edit.
-func recommendedValues(t *testing.T) map[string]string {
-	t.Helper()
-	values := parseValues(t, read(t, startingValues))
-	maps.DeleteFunc(values, func(name, _ string) bool { return name == "range" || strings.HasPrefix(name, "image.") })
-	if len(values) == 0 {
-		t.Fatalf("%s recommends nothing", startingValues)
+// The chart's defaults suit every installation, so the file that users copy recommends nothing.
+func TestExampleValuesHaveOnlyImageAndRange(t *testing.T) {
+	values := parseValues(t, strings.Replace(read(t, exampleValues), "\n#range:", "\nrange:", 1))
+	if diff := cmp.Diff([]string{"image.repository", "image.tag", "range"}, slices.Sorted(maps.Keys(values))); diff != "" {
+		t.Errorf("values that %s sets (-want +got):\n%s", exampleValues, diff)
 	}
-	return values
 }
 
-func TestOneSetOfValuesIsRecommended(t *testing.T) {
-	recommended := recommendedValues(t)
-	for _, example := range files(t, path.Dir(startingValues), "*.yaml") {
+func TestExamplesSetNothingThatFewClustersNeed(t *testing.T) {
+	for _, example := range files(t, path.Dir(exampleValues), "*.yaml") {
 		values := parseValues(t, read(t, example))
-		if _, isSet := values["flowCache.enabled"]; isSet {
-			t.Errorf("%s sets the flow cache, which has never run on a physical interface", example)
-		}
-		maps.DeleteFunc(values, func(name, _ string) bool { return recommended[name] == "" })
-		if diff := cmp.Diff(recommended, values); diff != "" {
-			t.Errorf("the values differ (-%s +%s):\n%s", startingValues, example, diff)
-		}
-	}
-	listed := map[string]string{}
-	for _, item := range checklistItem.FindAllStringSubmatch(read(t, checklist), -1) {
-		listed[item[1]] = item[2]
-	}
-	advice := read(t, "cmd/kubectl-lvs/preflight/advice.go")
-	for name, value := range recommended {
-		if listed[name] != value {
-			t.Errorf("the checklist does not set %s to %s", name, value)
-		}
-		if !strings.Contains(advice, name+`", "set it to `+value+",") {
-			t.Errorf("kubectl lvs check does not advise %s for %s", value, name)
-		}
-	}
-}
-
-// A printed copy of the set would not follow a change of the starting values.
-func TestNoPagePrintsTheRecommendedValues(t *testing.T) {
-	recommended := recommendedValues(t)
-	for _, page := range files(t, ".", "*.md", "*.golden") {
-		blocks := []string{read(t, page)}
-		if path.Ext(page) == ".md" {
-			blocks = fencedBlock.FindAllString(blocks[0], -1)
-		}
-		for _, block := range blocks {
-			printed := 0
-			for name, value := range recommended {
-				if strings.Contains(block, strings.TrimPrefix(path.Ext(name), ".")+": "+value) {
-					printed++
-				}
-			}
-			if printed == len(recommended) {
-				t.Errorf("%s prints the recommended values; refer to %s instead", page, startingValues)
+		for name, drawback := range map[string]string{
+			"flowCache.enabled":            "has never run on a physical interface",
+			"pool.election.groups":         "is immutable",
+			"director.connectionTableBits": "writes to the host",
+		} {
+			if _, isSet := values[name]; isSet {
+				t.Errorf("%s sets %s, which %s", example, name, drawback)
 			}
 		}
 	}

@@ -27,13 +27,16 @@ var comparedNetwork = flag.String("compared-pods", string(cluster.PodsRouted), "
 
 const serviceRange = "range=192.168.11.230-192.168.11.250"
 
+// throughDirectors sends pods and nodes through the directors. By default, they would test only kube-proxy.
+const throughDirectors = "services.internalClients=Directors"
+
 // TestKubeProxy compares Services of type LoadBalancer with the real kube-proxy, on a cluster whose
 // nodes have their InternalIP on the VIPs' network. Each step names the pods that must answer, and
 // fails unless kube-proxy and the VIP both agree with it for every client.
 func TestKubeProxy(t *testing.T) {
 	nodes := cluster.Defaults(*labName)
 	nodes.Pods = []cluster.PodNetwork{cluster.PodNetwork(*comparedNetwork)}
-	s := newSuite(t, nodes, serviceRange)
+	s := newSuite(t, nodes, serviceRange, throughDirectors)
 	s.labelDirector2(t, new("true"))
 	s.awaitPair(t)
 	c := newComparison(t, s)

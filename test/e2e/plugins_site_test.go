@@ -30,10 +30,7 @@ const exampleVIP = "192.168.11.200"
 // director2 is not in the pool until the power cut.
 var pluginNodes = []string{director1, director2}
 
-// recommendedValues are those of the chart's examples/values.yaml.
-var recommendedValues = []string{"services.internalClients=Auto", "services.excludedStandby=true", "pool.ipvs.tcpTimeout=3h"}
-
-var defaultValues = flag.Bool("default-values", false, "test the network plugins with the chart's defaults instead of the recommended values and the flow cache")
+var defaultValues = flag.Bool("default-values", false, "test the network plugins with the chart's defaults, without the flow cache")
 
 // pluginValues has a long Lease, because a starting plugin starves its node.
 func pluginValues() []string {
@@ -42,7 +39,7 @@ func pluginValues() []string {
 		return withCache(values)
 	}
 	// The flow cache attaches to the same interfaces as some plugins, and must coexist with them.
-	return slices.Concat(values, recommendedValues, []string{cacheValue})
+	return append(values, cacheValue)
 }
 
 // pluginSite is a lab with a real network plugin. Each node has a server pod and a client pod.

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,6 +25,9 @@ const (
 	rollbackRate = 5
 )
 
+// releasedExampleValues are those of the release's examples/values.yaml, which its manual tells every user to copy.
+var releasedExampleValues = []string{"services.internalClients=Auto", "services.excludedStandby=true", "pool.ipvs.tcpTimeout=3h"}
+
 // TestRollback upgrades from the release of -from and returns to it, as docs/upgrade.md describes. No
 // request may fail, and the same connections must stay open throughout.
 func TestRollback(t *testing.T) {
@@ -37,7 +41,7 @@ func TestRollback(t *testing.T) {
 func upgradeAndRollBack(t *testing.T, directors int) {
 	nodes := cluster.Defaults(*labName)
 	nodes.Directors = directors
-	values := append([]string{serviceRange, "pool.gateways[0].address=" + natGateway}, egressValues...)
+	values := slices.Concat(releasedExampleValues, egressValues, []string{serviceRange, "pool.gateways[0].address=" + natGateway})
 	s := newSuite(t, nodes, values...)
 	if directors > 1 {
 		s.labelDirector2(t, new("true"))

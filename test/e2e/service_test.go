@@ -45,7 +45,7 @@ func allocatesServiceAddress(t *testing.T, s *suite) {
 			s.setDirectorLabel(t, node, new("true"))
 		}
 	})
-	if err := s.deployment.Install(t.Context(), "range="+rangeWithHost, "services.directors=1"); err != nil {
+	if err := s.deployment.Install(t.Context(), "range="+rangeWithHost, "services.directors=1", throughDirectors); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -79,7 +79,7 @@ func allocatesServiceAddress(t *testing.T, s *suite) {
 	s.leavesToProxy(t)
 	s.installsChart(t)
 
-	if err := s.deployment.Install(t.Context(), "range=192.168.11.250", "services.directors=1"); err != nil {
+	if err := s.deployment.Install(t.Context(), "range=192.168.11.250", "services.directors=1", throughDirectors); err != nil {
 		t.Fatal(err)
 	}
 	// helm test needs the new range, because the deleted Services have reserved the rest of the old one.
@@ -87,7 +87,7 @@ func allocatesServiceAddress(t *testing.T, s *suite) {
 		t.Error(err)
 	}
 	s.wantServiceAnswers(t, vip, routedName(director2))
-	if err := s.deployment.Install(t.Context(), "range="+rangeWithHost, "services.directors=1"); err != nil {
+	if err := s.deployment.Install(t.Context(), "range="+rangeWithHost, "services.directors=1", throughDirectors); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.api.Delete(t.Context(), service); err != nil {

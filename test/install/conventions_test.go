@@ -45,9 +45,9 @@ func TestConventionalValues(t *testing.T) {
 		{
 			"director.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms[0].matchFields[0].key=k",
 			manager, pod + "containers.args",
-			`--director-affinity={"nodeSelectorTerms":[{"matchFields":[{"key":"k"}]}]} --log-level=info --services-without-class]`,
+			`--director-affinity={"nodeSelectorTerms":[{"matchFields":[{"key":"k"}]}]} ` +
+				"--excluded-standby=true --internal-clients=Auto --log-level=info --services-without-class]",
 		},
-		{"services.excludedStandby=true", manager, pod + "containers.args", " --excluded-standby --director-labels=lvs-operator.io/director=true --log-level=info --services-without-class]"},
 		{"director.priorityClassName=high", director, pod + "priorityClassName", "high"},
 		{"realServer.priorityClassName=", agent, pod + "priorityClassName", "<nil>"},
 		{"manager.priorityClassName=high", manager, pod + "priorityClassName", "high"},

@@ -44,7 +44,12 @@ func TestKustomizeStepsServeAService(t *testing.T) {
 	c.run(t, "KUBECTL", "apply", "-f", filepath.Join(guides, pool))
 
 	c.addExistingService(t)
+	if got := c.pool(t).Spec.IPVS.TCPTimeout.Duration; got != 3*time.Hour {
+		t.Errorf("the pool's tcpTimeout is %s, want 3h", got)
+	}
 
+	// An earlier CRD has stored this default in its pools.
+	c.run(t, "KUBECTL", "patch", "directorpool", "default", "--type=merge", "-p", `{"spec":{"ipvs":{"tcpTimeout":"15m"}}}`)
 	t.Run("check names the cause of missing pods, and no chart value", c.checkWithoutPods)
 }
 

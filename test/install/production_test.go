@@ -31,10 +31,7 @@ func TestProductionValues(t *testing.T) {
 	}{
 		{"L2", "--values=" + examples + "/production-l2.yaml", nil},
 		{"BGP", "--values=" + examples + "/production-bgp.yaml", nil},
-		{"defaults", "--set=range=192.168.11.240-250", []string{
-			"monitoring.podMonitor", "monitoring.prometheusRule", "services.internalClients",
-			"pool.election.groups", "pool.ipvs.tcpTimeout",
-		}},
+		{"defaults", "--set=range=192.168.11.240-250", []string{"monitoring.podMonitor", "monitoring.prometheusRule"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			must(t, c.helm(t, upgradeCommand("--install", "--set=image.tag=dev", tc.values)...))
@@ -82,7 +79,7 @@ func TestPlaceholderImageIsRefused(t *testing.T) {
 	unedited := filepath.Join(root, "charts/lvs-operator/examples/values.yaml")
 	_, err := template(t, "--dry-run=server", "--kubeconfig", c.kubeconfig, "--values", unedited)
 	if err == nil || !strings.Contains(err.Error(), "is a placeholder") {
-		t.Errorf("got %v for the unedited starting values, want an error about the placeholder", err)
+		t.Errorf("got %v for the unedited example values, want an error about the placeholder", err)
 	}
 	for _, values := range []string{"image.tag=dev", "image.pullPolicy=Never", "image.repository=example.com/lvs"} {
 		must(t, install(values))

@@ -34,7 +34,7 @@ func TestExampleIsAccepted(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := pool.Spec.IPVS.TCPTimeout.Duration; got != 3*time.Hour {
-		t.Errorf("the pool's tcpTimeout is %s, want the 3h of the starting values", got)
+		t.Errorf("the pool's tcpTimeout is %s, want 3h", got)
 	}
 	keys := plan.Keys(&vs)
 	if len(keys) == 0 {

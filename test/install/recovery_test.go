@@ -30,9 +30,9 @@ func codeBlock(t *testing.T, guide, info string) string {
 
 func TestForgottenValuesKeepThePool(t *testing.T) {
 	c := newCluster(t)
-	// The chart of 0.9.0 passes Auto as an argument of its own, which extraArgs reproduces.
+	// The chart of 0.9.0 passes a mode as an argument of its own, which extraArgs reproduces.
 	c.install(t, "--set", "services.extraClasses={old},services.forwardingMethod=ClusterProxy,pool.election.groups=2",
-		"--set", "services.excludedStandby=true,manager.extraArgs={--internal-clients,Auto}")
+		"--set", "services.excludedStandby=false,manager.extraArgs={--internal-clients,ClusterProxy}")
 	c.apply(t, userOfPool)
 	before := c.pool(t)
 	forgetful := upgradeCommand("--values", saved(t, "image: {tag: 0123456}\nskipCRDCheck: true"))
@@ -51,11 +51,11 @@ func TestForgottenValuesKeepThePool(t *testing.T) {
 		if !strings.Contains(flags, "--services-forwarding-method=ClusterProxy") {
 			t.Errorf("a manager with %s would take the Services from kube-proxy", flags)
 		}
-		if !strings.Contains(flags, "--excluded-standby") {
-			t.Errorf("a manager with %s would release the standby", flags)
+		if strings.Contains(flags, "--excluded-standby=true") || !strings.Contains(flags, "--excluded-standby=false") {
+			t.Errorf("a manager with %s would choose an excluded standby", flags)
 		}
-		if strings.Count(flags, "--internal-clients") != 1 || !strings.Contains(flags, "--internal-clients=Auto") {
-			t.Errorf("got %s, want --internal-clients=Auto once", flags)
+		if last := strings.LastIndex(flags, "--internal-clients"); !strings.HasPrefix(flags[max(last, 0):], "--internal-clients=ClusterProxy") {
+			t.Errorf("got %s, want --internal-clients=ClusterProxy to apply", flags)
 		}
 	}
 	wantNoPool := func(after string) {

@@ -95,7 +95,7 @@ var effects = map[string]struct{ present, absent []string }{
 			"--agent-argument", "AGENT_VARIABLE", "/agent-path", "/agent-mount", "agent-annotation", "agent-label",
 			"--metrics-max-series=777", "kind: PodMonitor", "kind: PrometheusRule", "grafana_dashboard", "team: ops",
 			`interval: "45s"`, `scrapeTimeout: "12s"`, "target-label", "metric-label",
-			"--internal-clients Auto", "--excluded-standby",
+			"--internal-clients Auto", "--excluded-standby=true",
 		},
 		absent: []string{"alert: LVSDirectorsAbsent\n"},
 	},
@@ -112,8 +112,12 @@ var effects = map[string]struct{ present, absent []string }{
 		absent: []string{"--services-without-class\n", "--services-without-class=true", "pre-delete"},
 	},
 	"control-plane.yaml": {
-		present: []string{"--control-plane=192.168.11.100:7443", "kind: VirtualServer", "port: 9345"},
-		absent:  []string{"--internal-clients Auto", "--internal-clients ClusterProxy", "--excluded-standby\n", "--excluded-standby=true"},
+		present: []string{
+			"--control-plane=192.168.11.100:7443", "kind: VirtualServer", "port: 9345",
+			// These choices were the defaults of the release, and now need flags.
+			"--internal-clients Directors", "--excluded-standby=false",
+		},
+		absent: []string{"--internal-clients Auto", "--internal-clients ClusterProxy", "--excluded-standby\n", "--excluded-standby=true"},
 	},
 }
 
@@ -145,7 +149,14 @@ func TestReusedValuesRender(t *testing.T) {
 	reused := t.TempDir()
 	must(t, os.CopyFS(reused, os.DirFS(chart)))
 	must(t, os.WriteFile(filepath.Join(reused, "values.yaml"), read(t, values), 0o600))
-	if diff := cmp.Diff(render(t, chart, "--values", values, set), render(t, reused, set)); diff != "" {
+	rendered := render(t, reused, set)
+	if diff := cmp.Diff(render(t, chart, "--values", values, set), rendered); diff != "" {
 		t.Errorf("the rendered chart differs (-explicit values +reused values):\n%s", diff)
+	}
+	// The release's values name the first three, but no tcpTimeout, which therefore changes from 15m.
+	for _, text := range []string{"--internal-clients=Directors\n", "--excluded-standby=false\n", "--metrics-max-series=20000\n", "tcpTimeout: 3h\n"} {
+		if !strings.Contains(rendered, text) {
+			t.Errorf("the chart with reused values lacks %q", text)
+		}
 	}
 }

@@ -90,7 +90,7 @@ func (p pool) holdSynced(t *testing.T, vips ...string) (wantAllAlive func()) {
 
 const (
 	// An idle connection sends a request every idlePace, and kernels forget it after idleTimeout.
-	// The ratio is that of one packet a minute to the default timeout of 15 minutes.
+	// The ratio is that of one packet a minute to the kernel's default timeout of 15 minutes.
 	idleTimeout, idlePace = 45 * time.Second, 3 * time.Second
 	// idleResync is how long a rebooted director needs to learn of every idle connection. A kernel
 	// resends a connection with the first packet after 10 s, and buffers it for up to 2 s.

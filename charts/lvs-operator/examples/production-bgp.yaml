@@ -1,4 +1,4 @@
-# Production values for addresses that are advertised by BGP. Copy this file instead of values.yaml, whose values it contains.
+# Production values for addresses that are advertised by BGP. Copy this file instead of values.yaml.
 # docs/guides/production.md explains each setting, and docs/guides/bgp.md shows how to configure the routers.
 
 # Set the repository and the tag under which you pushed the image. If you imported the image on the nodes instead,
@@ -13,9 +13,8 @@ range: 203.0.113.0/27
 # The chart upgrades the CustomResourceDefinitions, which Helm alone does not.
 crds: {enabled: true}
 
-# The IPVS connection table gets 2^20 buckets. For that, an init container writes to the host's /run/modprobe.d, which is
-# equivalent to root on the node. This is untested with SELinux and on Talos. A node that has already loaded ip_vs needs a reboot.
-director: {connectionTableBits: 20}
+# If kubectl lvs check warns that the IPVS hash table is too small, read docs/guides/sizing.md, and enable this line.
+# director: {connectionTableBits: 20}
 
 # These objects need the Prometheus Operator. The labels must match the selectors of your Prometheus.
 monitoring:
@@ -23,20 +22,10 @@ monitoring:
   prometheusRule: true
   labels: {release: kube-prometheus-stack}
 
-services:
-  # Pods and nodes that connect to a Service's address go through kube-proxy, as they do behind other load balancers,
-  # unless that Service needs a feature that kube-proxy lacks.
-  # If NetworkPolicies select client pods by label, and Cilium does not replace kube-proxy, use ClusterProxy instead.
-  internalClients: Auto
-  # Failover needs two nodes. If the cluster has only one worker, a control plane node can be the second, although it is
-  # labeled as excluded from load balancers. Open the same firewall ports on that node as on the worker.
-  excludedStandby: true
+# If NetworkPolicies select client pods by label, and Cilium does not replace kube-proxy, enable this line.
+# services: {internalClients: ClusterProxy}
 
 pool:
-  ipvs:
-    # Idle TCP connections stay open for 3 hours. The default of 15 minutes would end them before their first
-    # keepalive, which Linux sends after 2 hours.
-    tcpTimeout: 3h
   # Replace the AS numbers and the peers with your own.
   bgp:
     localASN: 64513

@@ -1,4 +1,4 @@
-# Production values for addresses on the nodes' L2 network. Copy this file instead of values.yaml, whose values it contains.
+# Production values for addresses on the nodes' L2 network. Copy this file instead of values.yaml.
 # docs/guides/production.md explains each setting.
 
 # Set the repository and the tag under which you pushed the image. If you imported the image on the nodes instead,
@@ -13,9 +13,8 @@ range: 192.168.11.240-192.168.11.250
 # The chart upgrades the CustomResourceDefinitions, which Helm alone does not.
 crds: {enabled: true}
 
-# The IPVS connection table gets 2^20 buckets. For that, an init container writes to the host's /run/modprobe.d, which is
-# equivalent to root on the node. This is untested with SELinux and on Talos. A node that has already loaded ip_vs needs a reboot.
-director: {connectionTableBits: 20}
+# If kubectl lvs check warns that the IPVS hash table is too small, read docs/guides/sizing.md, and enable this line.
+# director: {connectionTableBits: 20}
 
 # These objects need the Prometheus Operator. The labels must match the selectors of your Prometheus.
 monitoring:
@@ -23,23 +22,8 @@ monitoring:
   prometheusRule: true
   labels: {release: kube-prometheus-stack}
 
-services:
-  # Pods and nodes that connect to a Service's address go through kube-proxy, as they do behind other load balancers,
-  # unless that Service needs a feature that kube-proxy lacks.
-  # If NetworkPolicies select client pods by label, and Cilium does not replace kube-proxy, use ClusterProxy instead.
-  internalClients: Auto
-  # Failover needs two nodes. If the cluster has only one worker, a control plane node can be the second, although it is
-  # labeled as excluded from load balancers. Open the same firewall ports on that node as on the worker.
-  excludedStandby: true
+# If NetworkPolicies select client pods by label, and Cilium does not replace kube-proxy, enable this line.
+# services: {internalClients: ClusterProxy}
 
-pool:
-  ipvs:
-    # Idle TCP connections stay open for 3 hours. The default of 15 minutes would end them before their first
-    # keepalive, which Linux sends after 2 hours.
-    tcpTimeout: 3h
-  # Groups divide the addresses among the directors, which you need only if one node cannot carry all incoming traffic.
-  # Use about twice the number of directors. The number is immutable, so omit it for an existing pool. Omit it with
-  # NAT gateways too.
-  election: {groups: 6}
-  # If the nodes are virtual machines that sometimes pause, enable this line to avoid needless failovers.
-  # gossip: {probeInterval: 400ms}
+# If the nodes are virtual machines that sometimes pause, enable this line to avoid needless failovers.
+# pool: {gossip: {probeInterval: 400ms}}

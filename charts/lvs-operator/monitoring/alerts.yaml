@@ -95,7 +95,7 @@ groups:
       runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsconnectionsyncdown
   - alert: LVSConnectionsNotSynced
     expr: lvs_director_sync_entries < on (pool, group, rack) group_left max by (pool, group, rack) (lvs_director_sync_expected_entries >= 100) / 2
-    # After a reboot, a standby lacks idle connections until they expire, which takes 15 minutes by default.
+    # After a reboot, a standby needs time to receive the open connections.
     for: 15m
     labels: {severity: warning}
     annotations:

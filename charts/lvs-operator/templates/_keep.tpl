@@ -64,7 +64,11 @@ The release's DirectorPool as JSON, if it is in use and all values that would cr
 {{- $flags = append (without $flags $flag) $flag -}}
 {{- end -}}
 {{- end -}}
-{{- with $flags }}{{ toYaml . }}{{ end -}}
+{{- /* The chart of 0.9.0 expresses these two choices by passing no flag. */ -}}
+{{- range $name, $value := dict "--excluded-standby" "false" "--internal-clients" "Directors" -}}
+{{- if not (join " " $flags | contains $name) }}{{ $flags = append $flags (print $name "=" $value) }}{{ end -}}
+{{- end -}}
+{{- toYaml $flags -}}
 {{- end -}}
 {{- end -}}
 {{- end }}

@@ -20,7 +20,10 @@ spec:
   interface:
     name: {{ . | quote }}
   {{- end }}
-  {{- range $field, $value := omit . "name" "nodeSelector" "interface" "allow" }}
+  {{- $fields := omit . "name" "nodeSelector" "interface" "allow" }}
+  {{- /* The CRD's default would not reach an existing pool, in which the API server has stored the default of its time. */}}
+  {{- $_ := set $fields "ipvs" (merge (dict) (.ipvs | default dict) (dict "tcpTimeout" "3h")) }}
+  {{- range $field, $value := $fields }}
   {{- if $value }}
   {{- toYaml (dict $field $value) | nindent 2 }}
   {{- end }}

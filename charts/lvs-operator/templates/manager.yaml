@@ -103,16 +103,19 @@ spec:
         {{- end }}
         {{- if include "lvs-operator.choosesDirectors" . }}
         - --directors={{ .Values.services.directors }}
-        {{- if .Values.services.excludedStandby }}
-        - --excluded-standby
-        {{- end }}
         - --director-labels={{ include "lvs-operator.directorLabels" . }}
         {{- with ((.Values.director.affinity).nodeAffinity).requiredDuringSchedulingIgnoredDuringExecution }}
         - {{ toJson . | printf "--director-affinity=%s" | toJson }}
         {{- end }}
         {{- end }}
-        {{- if has .Values.services.internalClients (list "ClusterProxy" "Auto") }}
-        - --internal-clients={{ .Values.services.internalClients }}
+        {{- /* These flags are passed even with their defaults, which depend on the image. A default does not override a kept flag. */}}
+        {{- $excludedStandby := ne (toString .Values.services.excludedStandby) "false" }}
+        {{- if not (and $keptFlags $excludedStandby) }}
+        - --excluded-standby={{ $excludedStandby }}
+        {{- end }}
+        {{- $internalClients := .Values.services.internalClients | default "Auto" }}
+        {{- if not (and $keptFlags (eq $internalClients "Auto")) }}
+        - --internal-clients={{ $internalClients }}
         {{- end }}
         {{- with .Values.services.forwardingMethod }}
         - --services-forwarding-method={{ . }}

@@ -57,7 +57,7 @@ func parse(args []string) (options, error) {
 		"additional loadBalancerClass values to handle, such as the class of a load balancer that this one replaces")
 	f.StringSliceVar(&o.dialects, "read-annotations", service.Dialects(),
 		"other load balancers whose Service annotations apply when the equivalent lvs-operator annotation is absent")
-	f.StringVar((*string)(&o.internalClients), "internal-clients", string(internalclients.Directors),
+	f.StringVar((*string)(&o.internalClients), "internal-clients", string(internalclients.Auto),
 		"what handles connections from pods and nodes to Services: Directors; ClusterProxy, with which network policies see the client pod; "+
 			"or Auto, which uses kube-proxy for the Services that need no feature of the directors")
 	f.StringVar((*string)(&o.forwardingMethod), "services-forwarding-method", "",
@@ -65,7 +65,7 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.followRanges, "services-follow-ranges", false, "replace an automatically assigned address that is no longer in any range")
 	f.IntVar(&o.directors, "directors", 0,
 		"number of nodes to label as director nodes, unless you have labeled any yourself; 0 disables this")
-	f.BoolVar(&o.excludedStandby, "excluded-standby", false,
+	f.BoolVar(&o.excludedStandby, "excluded-standby", true,
 		"let a node with the label node.kubernetes.io/exclude-from-external-load-balancers become the standby of a lone director")
 	f.StringToStringVar(&o.directorLabels, "director-labels", map[string]string{"lvs-operator.io/director": "true"}, "labels that mark director nodes")
 	f.Func("director-affinity", "required node affinity of the directors, as a `JSON` object with nodeSelectorTerms", o.setDirectorAffinity)

@@ -3,7 +3,19 @@ package app
 import (
 	"slices"
 	"testing"
+
+	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
 )
+
+func TestDefaultsAndExplicitChoices(t *testing.T) {
+	if o, err := parse(nil); err != nil || o.internalClients != internalclients.Auto || !o.excludedStandby {
+		t.Errorf("got %s, %t and the error %v, want Auto and an excluded standby", o.internalClients, o.excludedStandby, err)
+	}
+	o, err := parse([]string{"--internal-clients=Directors", "--excluded-standby=false"})
+	if err != nil || o.internalClients != internalclients.Directors || o.excludedStandby {
+		t.Errorf("got %s, %t and the error %v, want Directors and no excluded standby", o.internalClients, o.excludedStandby, err)
+	}
+}
 
 func TestExtraClasses(t *testing.T) {
 	o, err := parse([]string{"--extra-classes=metallb,io.cilium/l2-announcer"})

@@ -18,9 +18,6 @@ const (
 	KeepalivedSamples = network.BinDir + "/keepalived-samples"
 )
 
-// StartingValues is the chart's examples/values.yaml in the guest.
-const StartingValues = network.BinDir + "/values.yaml"
-
 // debianPrograms maps Debian packages to a program, followed by others of its directory. The first
 // one names their directory in the guest.
 var debianPrograms = map[string][]string{
@@ -44,7 +41,6 @@ func guestFiles(ctx context.Context) (map[string]string, error) {
 	files[filepath.Base(bgpGuide)] = filepath.Join(tools.Root, "docs/guides/bgp.md")
 	files[filepath.Base(SizingGuide)] = filepath.Join(tools.Root, "docs/guides/sizing.md")
 	files[filepath.Base(FloatingGuide)] = filepath.Join(tools.Root, "docs/guides/floating.md")
-	files[filepath.Base(StartingValues)] = filepath.Join(tools.Root, "charts/lvs-operator/examples/values.yaml")
 	files["install.md"] = filepath.Join(tools.Root, "docs/guides/install.md")
 	files[filepath.Base(FloatingSample)] = filepath.Join(tools.Root, "config/samples/floating.yaml")
 	if files[filepath.Base(ControlPlaneObjects)], err = renderControlPlane(ctx, tools); err != nil {

@@ -6,15 +6,12 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"os"
 	"slices"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/yaml"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
@@ -22,31 +19,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/robustness/application"
 )
 
-// values are the chart values that a site can apply.
-type values struct {
-	// Image has no effect, because the rig runs no containers.
-	Image    map[string]string `json:"image"`
-	Services struct {
-		InternalClients string `json:"internalClients"`
-		ExcludedStandby bool   `json:"excludedStandby"`
-	} `json:"services"`
-	Pool struct {
-		IPVS struct {
-			TCPTimeout metav1.Duration `json:"tcpTimeout"`
-		} `json:"ipvs"`
-	} `json:"pool"`
-}
-
-// valuesOf returns the chart's defaults, with the file of values that the seed selects. A value that the site
-// cannot apply fails the test.
-func valuesOf(t *testing.T, seed uint64) (chosen values) {
-	starting, err := os.ReadFile(rigtest.StartingValues)
-	rigtest.Must(t, err)
-	files := []string{string(starting), string(starting), "{}", "services: {internalClients: ClusterProxy}"}
-	chosen.Services.InternalClients = "Directors"
-	chosen.Pool.IPVS.TCPTimeout.Duration = 15 * time.Minute
-	rigtest.Must(t, yaml.UnmarshalStrict([]byte(files[seed/2%uint64(len(files))]), &chosen))
-	return chosen
+// internalClientsOf returns the manager's mode that the seed selects. Half of the seeds have the default.
+func internalClientsOf(seed uint64) string {
+	modes := []string{"Auto", "Auto", "Directors", "ClusterProxy"}
+	return modes[seed/2%uint64(len(modes))]
 }
 
 // twinSite is a small cluster with kube-proxy, in which each Service has a twin.
@@ -64,20 +40,18 @@ type twinSite struct {
 }
 
 func newTwinSite(t *testing.T, seed uint64) *twinSite {
-	chosen := valuesOf(t, seed)
+	internalClients := internalClientsOf(seed)
 	s := &twinSite{family: int(seed % 2), policy: corev1.ServiceExternalTrafficPolicyCluster, announcers: map[*service]*machine{}}
 	if seed%3 == 0 {
 		s.policy = corev1.ServiceExternalTrafficPolicyLocal
 	}
 	s.ipMode = corev1.LoadBalancerIPModeVIP
-	if chosen.Services.InternalClients == "Directors" && s.policy == corev1.ServiceExternalTrafficPolicyCluster {
+	if internalClients == "Directors" && s.policy == corev1.ServiceExternalTrafficPolicyCluster {
 		s.ipMode = corev1.LoadBalancerIPModeProxy
 	}
-	s.site = newEmptySite(t, seed, layout{overlay: true}, func(spec *v1alpha1.DirectorPoolSpec) {
-		spec.IPVS.TCPTimeout = chosen.Pool.IPVS.TCPTimeout
-	})
+	s.site = newEmptySite(t, seed, layout{overlay: true})
 	s.serve = func(ctx context.Context, p *pod) error { return application.Serve(ctx, p.name, podPort) }
-	s.prepare = func(m *machine) { s.prepareNode(m, chosen) }
+	s.prepare = func(m *machine) { s.prepareNode(m, internalClients) }
 	s.filterPodBridges()
 	s.addMachines(network.Director(1), network.Director(2), network.Director(3), network.Worker(1))
 	s.addClients()
@@ -92,17 +66,14 @@ func newTwinSite(t *testing.T, seed uint64) *twinSite {
 	s.awaitSynced()
 	s.awaitIPMode()
 	s.traffic.zero = time.Now()
-	s.logf("the site has flowCache %t, internalClients %s, tcpTimeout %s, the policy %s and the VIP %s",
-		s.machines[0].FlowCache, chosen.Services.InternalClients, chosen.Pool.IPVS.TCPTimeout.Duration, s.policy, s.services[0].vips[0])
+	s.logf("the site has flowCache %t, internalClients %s, the policy %s and the VIP %s",
+		s.machines[0].FlowCache, internalClients, s.policy, s.services[0].vips[0])
 	return s
 }
 
 // prepareNode starts kube-proxy before the operator, as in a cluster that moves from MetalLB.
-func (s *twinSite) prepareNode(m *machine, chosen values) {
-	m.Manager.Flags = []string{"--internal-clients=" + chosen.Services.InternalClients}
-	if chosen.Services.ExcludedStandby {
-		m.Manager.Flags = append(m.Manager.Flags, "--excluded-standby")
-	}
+func (s *twinSite) prepareNode(m *machine, internalClients string) {
+	m.Manager.Flags = []string{"--internal-clients=" + internalClients}
 	pods := m.podAddresses(0)
 	m.Patch(s.t, fmt.Sprintf(`{"spec":{"podCIDR":"%s/24","podCIDRs":["%[1]s/24","%s/64"]}}`, pods[0], netip.MustParseAddr(pods[1])))
 	rigtest.Sh(s.t, m.Name, "nft delete table inet kube-proxy")

@@ -8,12 +8,12 @@ import (
 	"testing"
 )
 
-// The output of kubectl lvs import is a second file, which users pass before or after the starting values.
-func TestStartingValuesKeepARangeFromElsewhere(t *testing.T) {
+// The output of kubectl lvs import is a second file, which users pass before or after the example values.
+func TestExampleValuesKeepARangeFromElsewhere(t *testing.T) {
 	const addresses = "192.0.2.0/28"
-	starting := "--values=" + filepath.Join(root, "charts/lvs-operator/examples/values.yaml")
+	example := "--values=" + filepath.Join(root, "charts/lvs-operator/examples/values.yaml")
 	imported := "--values=" + saved(t, "range: ["+addresses+"]")
-	for _, arguments := range [][]string{{starting, imported}, {imported, starting}, {starting, "--set=range[0]=" + addresses}} {
+	for _, arguments := range [][]string{{example, imported}, {imported, example}, {example, "--set=range[0]=" + addresses}} {
 		if manifests, err := template(t, arguments...); !strings.Contains(string(manifests), addresses) {
 			t.Errorf("%q: the manifests lack the range; error: %v", arguments, err)
 		}
