@@ -26,8 +26,9 @@ type HealthCheck struct {
 	// +optional
 	Name string `json:"name,omitempty"`
 
-	// type is the kind of probe. TCP, the default, opens and closes a connection (keepalived:
-	// TCP_CHECK). HTTP requests a page (HTTP_GET, or SSL_GET with tls). GRPC calls the gRPC health
+	// type is the kind of probe. TCP, the default, passes if the server answers a SYN (keepalived:
+	// TCP_CHECK). Without tls, it resets the connection before the server's program can accept it.
+	// HTTP requests a page (HTTP_GET, or SSL_GET with tls). GRPC calls the gRPC health
 	// service. SMTP greets a mail server (SMTP_CHECK). DNS queries a name server (DNS_CHECK). UDP
 	// sends a datagram (UDP_CHECK). ICMP sends an echo request (PING_CHECK). APIServer requests /readyz from
 	// this cluster's API server on a selected node, if the DirectorPool allows that. VIP is like TCP with
@@ -62,7 +63,8 @@ type HealthCheck struct {
 	Interval metav1.Duration `json:"interval,omitzero"`
 
 	// timeout is the time after which a probe fails (keepalived: connect_timeout). Defaults to 1s.
-	// The valid range is 10ms to 5m.
+	// The valid range is 10ms to 5m. A UDP check with an optional reply waits at least 4s, unless its
+	// onUnreachable is Ignore.
 	// +kubebuilder:default="1s"
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
@@ -143,7 +145,7 @@ type HealthCheckType string
 
 // Values of HealthCheckType.
 const (
-	// HealthCheckTCP opens and closes a connection.
+	// HealthCheckTCP tests whether a port answers a SYN.
 	HealthCheckTCP HealthCheckType = "TCP"
 	// HealthCheckHTTP sends an HTTP request.
 	HealthCheckHTTP HealthCheckType = "HTTP"

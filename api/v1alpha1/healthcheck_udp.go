@@ -11,16 +11,15 @@ type UDPCheck struct {
 	Payload string `json:"payload,omitempty"`
 
 	// reply determines whether the server must reply. With Required, the default, it must reply
-	// within the timeout. With Optional, silence also passes, so a silent probe takes the full timeout,
-	// and a dead host passes unless onUnreachable is Fail.
+	// within the timeout. With Optional, silence also passes, so a silent probe takes the full timeout.
 	// +kubebuilder:default=Required
 	// +optional
 	Reply UDPReply `json:"reply,omitempty"`
 
 	// onUnreachable determines the result of a probe with an optional reply if the host does not answer ARP or
-	// NDP, or a router reports it as unreachable. With Ignore, the default, that counts as silence. With Fail,
-	// the probe fails (keepalived: UDP_CHECK without require_reply). Fail needs a timeout of at least 4s, or
-	// a dead host can pass.
+	// NDP, or a router reports it as unreachable. With Fail, the default, the probe fails (keepalived: UDP_CHECK
+	// without require_reply), and a timeout below 4s counts as 4s, because ARP and NDP take 3s to fail.
+	// With Ignore, that counts as silence, so a dead host passes.
 	// +optional
 	OnUnreachable OnUnreachable `json:"onUnreachable,omitempty"`
 

@@ -13,13 +13,14 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// parseTCP builds a check that passes if a connection, and with TLS its handshake, succeeds. Like
-// keepalived's TCP_CHECK it sends nothing and closes with a FIN. A reset would avoid TIME_WAIT, but
-// servers log resets, and some count them against the client.
+// parseTCP builds a check that passes if the server answers a SYN or, with TLS, completes that handshake.
 func parseTCP(check *v1alpha1.HealthCheck) (checkFunc, error) {
 	config, err := tlsConfig(check.TLS, "")
 	if err != nil {
 		return nil, err
+	}
+	if config == nil {
+		return passFail(checkHalfOpen), nil
 	}
 	return passFail(func(ctx context.Context, server netip.AddrPort) error {
 		conn, err := dial(ctx, server, config)
@@ -29,6 +30,30 @@ func parseTCP(check *v1alpha1.HealthCheck) (checkFunc, error) {
 		_ = conn.Close()
 		return nil
 	}), nil
+}
+
+// checkHalfOpen resets the connection before the server's program can accept it. MySQL and MariaDB count each accepted
+// connection without a login as an error, and then block the address, which the node shares with its pods.
+func checkHalfOpen(ctx context.Context, server netip.AddrPort) error {
+	dialer := net.Dialer{KeepAlive: -1, Control: control(KeepHalfOpen)}
+	conn, err := dialer.DialContext(ctx, "tcp", server.String())
+	if err != nil {
+		return connectError(err)
+	}
+	_ = conn.Close()
+	return nil
+}
+
+// control adapts a function that sets the options of a socket to net.Dialer.Control.
+func control(set func(fd int) error) func(string, string, syscall.RawConn) error {
+	return func(_, _ string, conn syscall.RawConn) error {
+		var setErr error
+		err := conn.Control(func(fd uintptr) { setErr = set(int(fd)) })
+		if err := errors.Join(err, setErr); err != nil {
+			return fmt.Errorf("%w: setting socket options: %w", ErrInconclusive, err)
+		}
+		return nil
+	}
 }
 
 // interruptWhenDone makes I/O on the connection time out when ctx expires or is canceled.

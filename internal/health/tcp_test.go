@@ -32,24 +32,6 @@ func listen(t *testing.T) net.Listener {
 	return l
 }
 
-func TestTCPCheckConnectsAndClosesWithFIN(t *testing.T) {
-	l := listen(t)
-	if err := checkTCP(t, l.Addr().String(), 5*time.Second); err != nil {
-		t.Fatalf("check of a listener: %v", err)
-	}
-	conn, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = conn.Close() }()
-	if err := conn.SetDeadline(time.Now().Add(5 * time.Second)); err != nil {
-		t.Fatal(err)
-	}
-	if n, err := conn.Read(make([]byte, 1)); n != 0 || err == nil || err.Error() != "EOF" {
-		t.Errorf("the server read %d bytes, %v; want EOF", n, err)
-	}
-}
-
 func TestTCPCheckReportsRefusal(t *testing.T) {
 	l := listen(t)
 	address := l.Addr().String()

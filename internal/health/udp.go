@@ -9,9 +9,26 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+	"time"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
+
+// unreachableTimeout exceeds the 3 s for which Linux retries ARP and NDP by default.
+const unreachableTimeout = 4 * time.Second
+
+// MinTimeout returns the shortest timeout with which a check can tell a silent server from a dead host.
+// It is 0 for a check that need not do so.
+func MinTimeout(check *v1alpha1.HealthCheck) time.Duration {
+	if spec := check.UDP; spec != nil && spec.Reply == v1alpha1.UDPReplyOptional && failsUnreachable(spec) {
+		return unreachableTimeout
+	}
+	return 0
+}
+
+func failsUnreachable(spec *v1alpha1.UDPCheck) bool {
+	return spec.OnUnreachable != v1alpha1.OnUnreachableIgnore
+}
 
 // parseUDP builds a check that sends one datagram.
 func parseUDP(check *v1alpha1.HealthCheck) (checkFunc, error) {
@@ -28,7 +45,7 @@ func parseUDP(check *v1alpha1.HealthCheck) (checkFunc, error) {
 		return nil, fmt.Errorf("udp.replyBegins: %w", err)
 	}
 	var dialer net.Dialer
-	if spec.OnUnreachable == v1alpha1.OnUnreachableFail {
+	if failsUnreachable(spec) {
 		dialer.Control = reportUnreachable
 	}
 	return passFail(func(ctx context.Context, server netip.AddrPort) error {

@@ -38,7 +38,10 @@ func TestUDPCheckOfADeadHost(t *testing.T) {
 		{"dead IPv6 host", "fd60::3", v1alpha1.OnUnreachableFail, "host unreachable"},
 		{"silent IPv4 server", "192.168.60.2", v1alpha1.OnUnreachableFail, ""},
 		{"silent IPv6 server", "fd60::2", v1alpha1.OnUnreachableFail, ""},
-		{"dead host by default", "192.168.60.4", "", ""},
+		{"dead IPv4 host by default", "192.168.60.4", "", "host unreachable"},
+		{"dead IPv6 host by default", "fd60::4", "", "host unreachable"},
+		{"silent server by default", "192.168.60.2", "", ""},
+		{"ignored dead host", "192.168.60.5", v1alpha1.OnUnreachableIgnore, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			kind, params, err := health.Parse(&v1alpha1.HealthCheck{

@@ -9,11 +9,9 @@ import (
 
 func TestChecksAndWeightsThatBehaveDifferently(t *testing.T) {
 	const (
-		mysql       = "set skip_name_resolve"
 		persistence = "pool.ipvs.persistenceAtZeroWeight to Keep"
 		sorry       = "set drain.timeout to 0s"
 		body        = "set http.body.matches"
-		timeout     = "raise its timeout to 4s"
 		unreachable = "onUnreachable: Fail"
 		// The import must not change the pool's setting.
 		poolSetting = "persistenceAtZeroWeight:"
@@ -30,16 +28,6 @@ func TestChecksAndWeightsThatBehaveDifferently(t *testing.T) {
 		return "vrrp_script s {\nscript \"" + script + "\"\n}\nvrrp_instance a {\nvirtual_ipaddress { 192.0.2.9 }\ntrack_script { s }\n}\n"
 	}
 	for name, tc := range map[string]struct{ input, want string }{
-		"TCP check of MySQL":          {keepalived("3306", "", "3306", "TCP_CHECK { }"), mysql},
-		"NAT to MySQL":                {keepalived("13306", "", "3306", "TCP_CHECK { }"), mysql},
-		"NAT from MySQL's port":       {keepalived("3306", "", "3307", "TCP_CHECK { }"), mysql},
-		"connect_port of MySQL":       {keepalived("80", "", "80", "TCP_CHECK { connect_port 3306 }"), mysql},
-		"MySQL checked elsewhere":     {keepalived("3306", "", "3306", "TCP_CHECK { connect_port 9200 }"), ""},
-		"MySQL pinged":                {keepalived("3306", "", "3306", "PING_CHECK { }"), ""},
-		"ldirectord's login":          {ldirectord("3306"), mysql},
-		"login on another port":       {ldirectord("3307", "service=mysql"), mysql},
-		"script that tests MySQL":     {floating("nc -z 127.0.0.1 3306"), mysql},
-		"script that tests the VIP":   {floating("nc -z 192.0.2.9 3306"), ""},
 		"persistence":                 {keepalived("80", "persistence_timeout 60", "80", ""), persistence},
 		"ldirectord's persistence":    {ldirectord("80", "checktype=connect", "persistent=60"), persistence},
 		"ipvsadm's persistence":       {"-A -t 192.0.2.1:25 -p\n-a -t 192.0.2.1:25 -r 192.0.2.5", persistence},
@@ -52,13 +40,13 @@ func TestChecksAndWeightsThatBehaveDifferently(t *testing.T) {
 		"HEAD request":                {ldirectord("80", "httpmethod=HEAD"), ""},
 		"script that requests a page": {floating("curl -f http://127.0.0.1/"), body},
 		"UDP check":                   {udp("", "UDP_CHECK { }"), unreachable},
-		"short UDP check":             {udp("", "UDP_CHECK { connect_timeout 3 }"), unreachable + "," + timeout},
+		"short UDP check":             {udp("", "UDP_CHECK { connect_timeout 3 }"), unreachable},
 		"UDP check with a reply":      {udp("", "UDP_CHECK {\nconnect_timeout 3\nrequire_reply\n}"), ""},
 		"ldirectord's UDP check":      {ldirectord("514", "protocol=udp", "checktype=connect"), unreachable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := describe(t, must(importertest.Import(tc.input)))
-			for _, text := range []string{mysql, persistence, sorry, body, timeout, unreachable, poolSetting} {
+			for _, text := range []string{persistence, sorry, body, unreachable, poolSetting} {
 				if want := strings.Contains(tc.want, text); strings.Contains(got, text) != want {
 					t.Errorf("want %q present = %t, got:\n%s", text, want, got)
 				}

@@ -62,9 +62,7 @@ func sendSYN(server netip.AddrPort) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	// The first option delays the handshake's last packet, and with the second, close sends a reset.
-	err = errors.Join(
-		unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_QUICKACK, 0), unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}))
+	err = health.KeepHalfOpen(fd)
 	if err == nil {
 		err = unix.Connect(fd, to)
 	}

@@ -77,6 +77,8 @@ func readCheck(h *v1alpha1.HealthCheck) (Check, error) {
 	case min(s.FailureThreshold, s.SuccessThreshold) < 1:
 		return Check{}, fmt.Errorf("health check %q has a negative threshold", c.Name)
 	}
+	// The API server stores the default timeout in each object, so the minimum also applies to a timeout that is set.
+	c.Schedule.Timeout = max(s.Timeout, health.MinTimeout(h))
 	c.Port = uint16(h.Port)
 	c.Protocol = netstate.TCP
 	if health.Type(h.Type).UsesUDP() {

@@ -92,8 +92,5 @@ func (s *section) negotiate(c *v1alpha1.HealthCheck, service, request, receive s
 	default:
 		s.Acceptablef(s.header.pos, "service",
 			"there is no check for the service %.40q; a %s check replaces it, which tests only the port", service, c.Type)
-		if service == "mysql" {
-			s.Warnf(s.header.pos, "%s", model.MySQLBlocksChecks)
-		}
 	}
 }
