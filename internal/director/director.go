@@ -119,7 +119,7 @@ func New(cfg Config) *Director {
 	}
 	d.Plans = pipeline.New(pipeline.Config{
 		Node: cfg.Node, Director: pipelineOwner{d}, Cluster: cfg.Cluster, Kernel: cfg.Kernel,
-		Handshakes: cfg.Network.Handshakes, Checkers: checkers, HostProbes: cfg.Network.Hosts,
+		Handshakes: cfg.Network.Handshakes, ProbeVIP: d.checks.Probe, Checkers: checkers, HostProbes: cfg.Network.Hosts,
 		ServiceTable: cfg.Network.ServiceTable, Urgent: &d.Urgent, Metrics: programmer.NewMetrics(cfg.Metrics), Log: cfg.Log,
 	})
 	d.Plans.Detector.Register(cfg.Metrics, "lvs_director")

@@ -49,7 +49,11 @@ func (d Desired) Ejectable(port uint16, statusOf func(health.Probe) health.Statu
 			if destination.Method == netstate.NAT {
 				path = netstate.Path{To: netip.AddrPortFrom(key.Addr, key.Port), Via: cmp.Or(d.Routers[key.Addr], key.Addr)}
 			}
-			servers = append(servers, ejection.Server{Key: key, Path: path, Checks: probesOf(d.Checks[key]), Pod: d.isPod(key)})
+			server := ejection.Server{Key: key, Path: path, Checks: probesOf(d.Checks[key]), Pod: d.isPod(key)}
+			_, delivered := d.Delivered[key]
+			isOtherHost := !server.Pod && !delivered && path.Via == key.Addr
+			server.NeedsVIP = isOtherHost && destination.Method == netstate.DR
+			servers = append(servers, server)
 		}
 	}
 	return servers

@@ -93,3 +93,26 @@ func TestOnlyTheEjectionsOfPodsTimeOut(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyOtherHostsWithDirectRoutingNeedTheVIP(t *testing.T) {
+	for name, tc := range map[string]struct {
+		method netstate.Method
+		pod    string
+		own    netip.Addr
+		want   bool
+	}{
+		"direct routing":      {method: netstate.DR, want: true},
+		"a tunnel":            {method: netstate.TUN},
+		"NAT":                 {method: netstate.NAT},
+		"a pod":               {method: netstate.DR, pod: "web-1"},
+		"the director itself": {method: netstate.DR, own: testWeb1.Addr},
+	} {
+		desired := guardedPair()
+		delete(desired.State.Destinations, testWeb2)
+		desired.State.Destinations[testWeb1] = netstate.Destination{Method: tc.method, Weight: 1}
+		desired.Servers = map[netstate.DestinationKey]Server{testWeb1: {Pod: tc.pod}}
+		if got := desired.Ejectable(testWeb.Port, byPort(nil), []netip.Addr{tc.own}); len(got) != 1 || got[0].NeedsVIP != tc.want {
+			t.Errorf("%s: got %v, want one server with NeedsVIP = %t", name, got, tc.want)
+		}
+	}
+}

@@ -24,6 +24,8 @@ type Config struct {
 	Kernel   Kernel
 	// Handshakes enables passive failure detection. It may be nil.
 	Handshakes passive.Kernel
+	// ProbeVIP is passive.Config.ProbeVIP.
+	ProbeVIP   func(netstate.Path) error
 	Checkers   map[health.Type]health.Checker
 	HostProbes hosts.Probes
 	// The Manager passes the remaining fields to its programmer.Worker.

@@ -4,7 +4,8 @@
 // Client traffic only raises a suspicion, because any client can abandon a handshake. A server is
 // ejected if a probe of it fails while a probe of another server of the same service passes.
 // Directors and agents use the same Detector. Start with Detector.poll; ejections.go has the life
-// cycle of an ejection, trials.go limits that of a pod, and probes.go decides whose probes are meaningful.
+// cycle of an ejection, trials.go limits that of a server that may be healthy, probers.go has the two
+// kinds of probe, and probes.go decides whose probes are meaningful.
 package passive
 
 import (
@@ -18,7 +19,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -42,8 +42,6 @@ const (
 	retryInterval = 10 * time.Second
 	// idle stands for the age of a handshake that is older than any in the kernel's records.
 	idle = 24 * time.Hour
-	// maxTasks limits the concurrent probes of each purpose. Each blocks a thread.
-	maxTasks = 8
 )
 
 // Kernel reports the handshakes of forwarded connections. See handshakes.Observer.
@@ -55,7 +53,7 @@ type Kernel interface {
 	Close()
 }
 
-// Config configures a Detector. All fields but SharedPoll are required, and only Probe may block.
+// Config configures a Detector. All fields but SharedPoll and ProbeVIP are required, and only the probes may block.
 type Config struct {
 	Kernel Kernel
 	// Enabled reports whether any service can eject a server.
@@ -69,6 +67,8 @@ type Config struct {
 	Report func(health.Probe) health.Report
 	// Probe is normally the function Probe.
 	Probe func(netip.AddrPort) error
+	// ProbeVIP is like Probe, but sends its SYN for the VIP to a host, as direct routing does.
+	ProbeVIP func(netstate.Path) error
 	// Changed is called when a server has been ejected, or with a nil cause when it has returned.
 	Changed func(server netstate.DestinationKey, cause error)
 	Log     *slog.Logger
@@ -78,16 +78,13 @@ type Config struct {
 type Detector struct {
 	cfg Config
 	ejections
-	probes                        probeHistory
-	suspects, rechecks, baselines errgroup.Group
+	atAddress, throughVIP *prober
 
 	// The remaining fields belong to Run.
 	// completed has the age of each path's latest handshake at the time surveyedAt.
 	completed  map[netstate.Path]time.Duration
 	surveyedAt time.Time
 	trials     trials
-	// suspectedAt is when each waiting path was last investigated.
-	suspectedAt map[netstate.Path]time.Time
 	// services caches Config.Services during one poll.
 	services              map[netip.AddrPort][]ejection.Service
 	busyUntil, nextSurvey time.Time
@@ -96,17 +93,13 @@ type Detector struct {
 
 // New returns a Detector.
 func New(cfg Config) *Detector {
-	d := &Detector{cfg: cfg, trials: trials{}, suspectedAt: map[netstate.Path]time.Time{}, services: map[netip.AddrPort][]ejection.Service{}}
+	d := &Detector{cfg: cfg, trials: trials{}, services: map[netip.AddrPort][]ejection.Service{}}
 	d.surveys = wakeup.Pacer{DiscountFirst: true, Steady: true}
-	for _, tasks := range d.taskGroups() {
-		tasks.SetLimit(maxTasks)
-	}
+	d.atAddress, d.throughVIP = addressProber(cfg.Probe), vipProber(cfg.ProbeVIP)
 	return d
 }
 
-func (d *Detector) taskGroups() []*errgroup.Group {
-	return []*errgroup.Group{&d.suspects, &d.rechecks, &d.baselines}
-}
+func (d *Detector) probers() []*prober { return []*prober{d.atAddress, d.throughVIP} }
 
 // Run polls until ctx ends.
 func (d *Detector) Run(ctx context.Context) {
@@ -145,7 +138,7 @@ func (d *Detector) Run(ctx context.Context) {
 			delay = retryInterval
 		}
 	}
-	for _, tasks := range d.taskGroups() {
+	for _, tasks := range slices.Concat(d.atAddress.taskGroups(), d.throughVIP.taskGroups()) {
 		_ = tasks.Wait() // No task returns an error.
 	}
 }
@@ -157,7 +150,7 @@ func (d *Detector) poll() (time.Duration, error) {
 		return slowInterval, err
 	}
 	// If no server completes handshakes, the clients may be at fault, and nothing can be ejected. An idle node
-	// therefore skips the expensive read. Pods on trial are the exception: see canCompare.
+	// therefore skips the expensive read. Servers on trial are the exception: see canCompare.
 	if len(d.completed) == 0 && !hasTrials {
 		return slowInterval, nil
 	}
@@ -174,10 +167,12 @@ func (d *Detector) poll() (time.Duration, error) {
 	maps.DeleteFunc(waiting, func(_ netstate.Path, age time.Duration) bool { return age < maxHandshake })
 	// A path stays in the kernel's records for seconds, and so appears in many polls. It is investigated only once
 	// a second, so that clients cannot cause a flood of probes.
-	maps.DeleteFunc(d.suspectedAt, func(_ netstate.Path, at time.Time) bool { return start.Sub(at) >= slowInterval })
-	for path := range waiting {
-		if _, recent := d.suspectedAt[path]; !recent && d.investigate(path, waiting) {
-			d.suspectedAt[path] = start
+	for _, p := range d.probers() {
+		maps.DeleteFunc(p.suspectedAt, func(_ netstate.Path, at time.Time) bool { return start.Sub(at) >= slowInterval })
+		for path := range waiting {
+			if _, recent := p.suspectedAt[path]; !recent && d.investigate(p, path, waiting) {
+				p.suspectedAt[path] = start
+			}
 		}
 	}
 	if start.After(d.busyUntil) {
@@ -196,14 +191,17 @@ func (d *Detector) survey() (err error) {
 		return err
 	}
 	d.surveyedAt = start
-	d.probes.expire(start)
+	d.atAddress.expire(start)
+	d.throughVIP.expire(start)
 	for path, age := range d.completed {
 		if age > busyPeriod {
 			continue
 		}
 		d.busyUntil = start.Add(busyPeriod)
-		if d.probes.noteCompletion(path, start.Add(-age)) {
-			d.verify(path)
+		for _, p := range d.probers() {
+			if p.noteCompletion(path, start.Add(-age)) {
+				d.verify(p, path)
+			}
 		}
 	}
 	d.nextSurvey = start.Add(max(slowInterval-busyInterval/2, d.surveys.Pause(readBackoff, time.Since(start))))
@@ -220,7 +218,7 @@ func (d *Detector) servicesTo(to netip.AddrPort) []ejection.Service {
 }
 
 // verify probes the servers of a path that completes handshakes, unless too many probes are running.
-func (d *Detector) verify(path netstate.Path) {
+func (d *Detector) verify(p *prober, path netstate.Path) {
 	var servers []ejection.Server
 	for _, service := range d.servicesTo(path.To) {
 		servers = append(servers, service.On(path)...)
@@ -228,28 +226,37 @@ func (d *Detector) verify(path netstate.Path) {
 	if len(servers) == 0 {
 		return // A server without a health check result has not failed a probe.
 	}
-	d.baselines.TryGo(func() error {
+	if servers = p.among(servers); len(servers) == 0 {
+		p.skip(path)
+		return
+	}
+	p.baselines.TryGo(func() error {
 		// The pods of a node share a path, and one of them may be dead. A single answer is enough to show that
 		// probes get through.
-		d.probes.record(path, slices.ContainsFunc(servers, func(s ejection.Server) bool { return d.cfg.Probe(s.Address()) == nil }))
+		p.record(path, slices.ContainsFunc(servers, func(s ejection.Server) bool { return p.probe(s) == nil }))
 		return nil
 	})
 }
 
 // investigate starts the probes for a waiting path. It returns false if too many are running.
-func (d *Detector) investigate(path netstate.Path, waiting map[netstate.Path]time.Duration) bool {
-	trust := d.probes.trust(path)
+func (d *Detector) investigate(p *prober, path netstate.Path, waiting map[netstate.Path]time.Duration) bool {
+	trust := p.trust(path)
 	// This path has served clients while it failed probes, so another failed probe would prove nothing.
 	if trust == unreachable {
 		return true
 	}
 	for _, service := range d.servicesTo(path.To) {
-		control, found := d.control(service, waiting)
-		for _, server := range service.On(path) {
+		servers := p.among(service.On(path))
+		if len(servers) == 0 {
+			continue
+		}
+		control, found := d.control(p, service, waiting)
+		for _, server := range servers {
 			if !found || !d.hasRoom(service, server) || !d.canCompare(server, d.handshakeAge(control)) {
 				continue
 			}
-			if !d.suspects.TryGo(func() error { d.confirm(service, server, control, trust); return nil }) {
+			suspect := ejected{Server: server, by: p, trust: trust, suspectedAt: time.Now()}
+			if !p.suspects.TryGo(func() error { d.confirm(service, suspect, control); return nil }) {
 				return false
 			}
 		}
@@ -258,7 +265,7 @@ func (d *Detector) investigate(path netstate.Path, waiting map[netstate.Path]tim
 }
 
 // canCompare reports whether a control whose latest handshake has the given age is evidence against a server.
-// An idle control normally shows nothing, because the clients may be at fault. But a pod on trial has failed before,
+// An idle control normally shows nothing, because the clients may be at fault. But a server on trial has failed before,
 // and it may have returned only because the port was idle.
 func (d *Detector) canCompare(server ejection.Server, controlAge time.Duration) bool {
 	latest, onTrial := d.trials[server.Key]
@@ -278,14 +285,14 @@ func (d *Detector) handshakeAge(server ejection.Server) time.Duration {
 
 // control returns the server of a service that most recently completed a handshake, among those
 // that are not under suspicion and answer probes.
-func (d *Detector) control(service ejection.Service, waiting map[netstate.Path]time.Duration) (best ejection.Server, found bool) {
+func (d *Detector) control(p *prober, service ejection.Service, waiting map[netstate.Path]time.Duration) (best ejection.Server, found bool) {
 	ejected := d.Ejected(service[0].Key.Service.Key)
 	// The pods of a node share a path, and one of them may be dead. A random order finds another.
 	for _, i := range rand.Perm(len(service)) {
 		server := service[i]
 		_, suspected := waiting[server.Path]
 		_, out := ejected[server.Key]
-		isUsable := !suspected && !out && d.probes.trust(server.Path) != unreachable
+		isUsable := !suspected && !out && p.mayReach(server)
 		isBetter := !found || d.handshakeAge(server) < d.handshakeAge(best)
 		if isUsable && isBetter {
 			best, found = server, true
@@ -296,12 +303,13 @@ func (d *Detector) control(service ejection.Service, waiting map[netstate.Path]t
 
 // confirm ejects a server if its probe fails and that of the control passes. If both fail, the cause
 // is more likely this node, or an overload that an ejection would make worse.
-func (d *Detector) confirm(service ejection.Service, server, control ejection.Server, trust trust) {
-	cause := d.cfg.Probe(server.Address())
-	if cause == nil || errors.Is(cause, health.ErrInconclusive) || d.cfg.Probe(control.Address()) != nil {
+func (d *Detector) confirm(service ejection.Service, server ejected, control ejection.Server) {
+	cause := server.by.probe(server.Server)
+	if cause == nil || errors.Is(cause, health.ErrInconclusive) || server.by.probe(control) != nil {
 		return
 	}
-	if d.add(service, ejected{server, ejection.Ejection{Since: time.Now(), Cause: cause.Error()}, trust}) {
+	server.Ejection = ejection.Ejection{Since: time.Now(), Cause: cause.Error()}
+	if d.add(service, server) {
 		d.cfg.Log.Warn("Ejected a real server whose new connections fail", "server", server.Key.String(), "probe", cause)
 		d.cfg.Changed(server.Key, cause)
 	}

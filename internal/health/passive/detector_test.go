@@ -21,13 +21,13 @@ import (
 
 // behavior is how a simulated server treats clients and probes.
 type behavior struct {
-	failsClients bool
-	probe        error
+	failsClients    bool
+	probe, probeVIP error
 }
 
 var (
-	dead   = behavior{true, syscall.ECONNREFUSED}
-	silent = behavior{true, errTimedOut}
+	dead   = behavior{failsClients: true, probe: syscall.ECONNREFUSED}
+	silent = behavior{failsClients: true, probe: errTimedOut}
 	vip    = netip.MustParseAddrPort("192.0.2.100:80")
 )
 
@@ -53,15 +53,27 @@ type farm struct {
 // withFarm runs a test once the detector has watched the servers for some seconds.
 func withFarm(t *testing.T, servers []behavior, test func(*farm)) {
 	t.Helper()
+	runFarm(t, servers, false, test)
+}
+
+// withHosts is withFarm for hosts with direct routing.
+func withHosts(t *testing.T, servers []behavior, test func(*farm)) {
+	t.Helper()
+	runFarm(t, servers, true, test)
+}
+
+func runFarm(t *testing.T, servers []behavior, needVIP bool, test func(*farm)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		f := &farm{t: t, servers: servers, since: make([]time.Time, len(servers))}
 		for i := range servers {
 			addr := netip.AddrFrom4([4]byte{10, 0, 0, byte(i)})
 			key := netstate.DestinationKey{Service: netstate.ServiceKey{Key: netstate.Key{Addr: vip.Addr()}}, Addr: addr, Port: 80}
-			f.service = append(f.service, ejection.Server{Key: key, Path: netstate.Path{To: vip, Via: addr}})
+			f.service = append(f.service, ejection.Server{Key: key, Path: netstate.Path{To: vip, Via: addr}, NeedsVIP: needVIP})
 		}
 		f.Detector = New(Config{
-			Kernel: f, Probe: f.probe, Changed: func(netstate.DestinationKey, error) {}, Log: slog.New(slog.DiscardHandler),
+			Kernel: f, Probe: f.probe, ProbeVIP: f.probeVIP,
+			Changed: func(netstate.DestinationKey, error) {}, Log: slog.New(slog.DiscardHandler),
 			Enabled: func() (enabled bool) { f.locked(func() { enabled = !f.disabled }); return enabled },
 			Report:  func(health.Probe) (report health.Report) { f.locked(func() { report = f.report }); return report },
 			Services: func(netip.AddrPort) (services []ejection.Service) {
@@ -100,6 +112,11 @@ func (f *farm) probe(address netip.AddrPort) (err error) {
 	if errors.Is(err, errTimedOut) {
 		time.Sleep(synAttempts * synTimeout)
 	}
+	return err
+}
+
+func (f *farm) probeVIP(path netstate.Path) (err error) {
+	f.locked(func() { err = f.servers[path.Via.As4()[3]].probeVIP })
 	return err
 }
 
@@ -180,7 +197,7 @@ func TestNoEjectionWithoutBothKindsOfEvidence(t *testing.T) {
 	for name, tc := range map[string]struct{ before, after [2]behavior }{
 		"clients abandon their handshakes": {after: [2]behavior{{failsClients: true}}},
 		"only the probe fails":             {after: [2]behavior{blocked}},
-		"the probe cannot be sent":         {after: [2]behavior{{true, health.ErrInconclusive}}},
+		"the probe cannot be sent":         {after: [2]behavior{{failsClients: true, probe: health.ErrInconclusive}}},
 		"the other probe fails too":        {after: [2]behavior{dead, blocked}},
 		"no server completes handshakes":   {after: [2]behavior{dead, {failsClients: true}}},
 		"a firewall always blocked probes": {before: [2]behavior{blocked}, after: [2]behavior{silent}},

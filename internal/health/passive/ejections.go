@@ -2,7 +2,6 @@ package passive
 
 import (
 	"maps"
-	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,7 +20,10 @@ const unverifiedTimeout = 30 * time.Second
 type ejected struct {
 	ejection.Server
 	ejection.Ejection
-	trust trust
+	// by sent the probe that failed, and trust is what it knew of the server's path at suspectedAt.
+	by          *prober
+	trust       trust
+	suspectedAt time.Time
 }
 
 // ejections is the set of ejected servers. The zero value is empty, and is safe for concurrent use.
@@ -103,36 +105,48 @@ func (e *ejections) remove(key netstate.DestinationKey) (found bool) {
 	return found
 }
 
+// recheck is a probe of ejected servers.
+type recheck struct {
+	by     *prober
+	target netstate.Path
+}
+
 // recheckAll ends the ejections that are no longer needed. A host that several services have ejected
-// is probed once.
+// is probed once at its own address.
 func (d *Detector) recheckAll() {
-	candidates := map[netip.AddrPort][]ejection.Server{}
+	candidates := map[recheck][]ejection.Server{}
 	for _, e := range d.list() {
-		switch server, listed := d.current(e.Server); {
-		case !listed:
+		server, service := d.current(e.Server)
+		switch target, applies := e.by.target(server); {
+		case service == nil || !applies:
 			d.restore(e.Key, "it is down, drained or removed, or its service no longer ejects servers")
 		// A server that accepts a SYN again may still answer every request with an error. If it has health checks, it
 		// therefore stays out until each of them has passed since the ejection.
 		case !d.checksPassedSince(server, e.Since):
-		case server.Pod && d.probes.trust(server.Path) == unreachable:
+		case server.Pod && e.by.trust(server.Path) == unreachable:
 			d.restore(e.Key, "it has completed a handshake although it fails probes")
-		case server.Pod && time.Since(e.Since) >= d.trials.timeout(e.Key):
-			// The pod may be healthy behind a new NetworkPolicy, which makes its earlier answers to probes
-			// meaningless. They are forgotten, so that a single handshake during the trial clears the pod.
+		case e.by == d.throughVIP && d.completedSince(server, e.suspectedAt):
+			// A distant client has completed the handshake that raised the suspicion, so the host has the VIP.
+			e.by.distrust(server.Path)
+			d.restore(e.Key, "it has completed a handshake although it fails probes")
+		case time.Since(e.Since) >= d.trials.timeout(e.Key) && d.needsTrial(e, service):
+			// The server may be healthy behind a new NetworkPolicy or firewall, which makes its earlier answers to
+			// probes meaningless. They are forgotten, so that a single handshake during the trial clears the server.
 			d.trials.begin(server)
-			d.probes.distrust(server.Path)
-			d.restore(e.Key, "it is a ready pod, and may refuse only the probes")
-		case !server.Pod && e.trust != verified && time.Since(e.Since) >= unverifiedTimeout:
+			e.by.distrust(server.Path)
+			d.restore(e.Key, "it may refuse only the probes")
+		case e.by == d.atAddress && !server.Pod && e.trust != verified && time.Since(e.Since) >= unverifiedTimeout:
 			d.restore(e.Key, "it has never answered a probe")
 		default:
-			candidates[server.Address()] = append(candidates[server.Address()], server)
+			probe := recheck{e.by, target}
+			candidates[probe] = append(candidates[probe], server)
 		}
 	}
-	for address, servers := range candidates {
-		d.rechecks.TryGo(func() error {
-			if d.cfg.Probe(address) == nil {
+	for probe, servers := range candidates {
+		probe.by.rechecks.TryGo(func() error {
+			if probe.by.send(probe.target) == nil {
 				for _, server := range servers {
-					d.probes.record(server.Path, true)
+					probe.by.record(server.Path, true)
 					d.restore(server.Key, "it answers again")
 				}
 			}
@@ -141,14 +155,19 @@ func (d *Detector) recheckAll() {
 	}
 }
 
-// current returns a server as its service lists it now.
-func (d *Detector) current(server ejection.Server) (ejection.Server, bool) {
+// current returns a server as its service lists it now, and that service. The service is nil if none lists it.
+func (d *Detector) current(server ejection.Server) (ejection.Server, ejection.Service) {
 	for _, service := range d.servicesTo(server.Path.To) {
 		if i := slices.IndexFunc(service, func(s ejection.Server) bool { return s.Key == server.Key }); i >= 0 {
-			return service[i], true
+			return service[i], service
 		}
 	}
-	return server, false
+	return server, nil
+}
+
+func (d *Detector) completedSince(server ejection.Server, since time.Time) bool {
+	age, completes := d.completed[server.Path]
+	return completes && d.surveyedAt.Add(-age).After(since)
 }
 
 func (d *Detector) checksPassedSince(server ejection.Server, since time.Time) bool {

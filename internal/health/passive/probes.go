@@ -78,6 +78,13 @@ func (h *probeHistory) distrust(path netstate.Path) {
 	h.storeLocked(path, probeResult{at: time.Now(), failures: 1, trust: unverified})
 }
 
+// skip postpones the next probe of a path that needs none, because looking up its servers is expensive.
+func (h *probeHistory) skip(path netstate.Path) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.storeLocked(path, probeResult{at: time.Now()})
+}
+
 func (h *probeHistory) storeLocked(path netstate.Path, result probeResult) {
 	if h.results == nil {
 		h.results = map[netstate.Path]probeResult{}

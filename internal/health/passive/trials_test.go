@@ -76,7 +76,7 @@ func TestPodReturnsAfterANewPolicy(t *testing.T) {
 }
 
 func TestPodReturnsAlthoughClientsKeepBeingRefused(t *testing.T) {
-	for name, policy := range map[string]behavior{"drop": silent, "reject": {true, syscall.EHOSTUNREACH}} {
+	for name, policy := range map[string]behavior{"drop": silent, "reject": {failsClients: true, probe: syscall.EHOSTUNREACH}} {
 		for _, interval := range []time.Duration{100 * time.Millisecond, 7 * time.Second} {
 			t.Run(name+" with an admitted client every "+interval.String(), func(t *testing.T) {
 				withPods(t, 3, func(f *farm) {

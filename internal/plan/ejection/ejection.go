@@ -20,6 +20,8 @@ type Server struct {
 	Checks []health.Probe
 	// Pod means that the kubelet reports the server as ready, so its ejection times out.
 	Pod bool
+	// NeedsVIP means that the server is a host with direct routing, to which the operator does not add the VIP.
+	NeedsVIP bool
 }
 
 // Address returns the server's own address and port.

@@ -1,4 +1,5 @@
-// Package vipcheck implements the health check health.VIP, which needs the announcement interface. Start with Checks.Check.
+// Package vipcheck implements the health check health.VIP and the other probes that need the announcement
+// interface. Start with Checks.Check.
 package vipcheck
 
 import (
@@ -7,6 +8,7 @@ import (
 	"fmt"
 	"net/netip"
 	"sync/atomic"
+	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
@@ -15,7 +17,18 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
-var errNoLink = fmt.Errorf("%w: the announcement interface is not ready", health.ErrInconclusive)
+const (
+	// probeTimeout lets Probe send two SYNs, so that one lost packet ejects no server.
+	probeTimeout = 750 * time.Millisecond
+	// maxLateness is how long after that timeout a probe may end, unless this process was paused.
+	maxLateness = 250 * time.Millisecond
+)
+
+var (
+	errNoLink = fmt.Errorf("%w: the announcement interface is not ready", health.ErrInconclusive)
+	errNoHost = errors.New("the host does not answer")
+	errSilent = errors.New("it does not answer for the VIP: it lacks the VIP on lo, or a firewall drops the packets")
+)
 
 // Network probes hosts on one link.
 type Network interface {
@@ -71,31 +84,70 @@ func (c *Checks) Tunnel(ctx context.Context, node, vip netip.Addr) (answered boo
 // Check implements health.Checker. It connects to the VIP on one real server, with the frames that direct routing
 // sends. It detects a server that lacks the VIP on lo or does not listen on it.
 func (c *Checks) Check(ctx context.Context, target health.Target) (health.Feedback, error) {
-	link := c.linkTo(target.Server.Addr())
-	if link == nil {
-		return health.Feedback{}, errNoLink
+	host, err := c.find(ctx, target.Server.Addr())
+	if err != nil {
+		return health.Feedback{}, err
 	}
-	return health.Feedback{}, link.checkVIP(ctx, target)
+	return health.Feedback{}, host.connect(ctx, netip.AddrPortFrom(target.Addr, target.Port))
 }
 
-func (l *Link) checkVIP(ctx context.Context, target health.Target) error {
-	origin, ready := l.Origin()
-	if !ready {
-		return errNoLink
-	}
-	server := target.Server.Addr()
-	found, err := l.Network.Probe(ctx, []netip.Addr{server})
-	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case err != nil:
+// Probe implements passive.Config.ProbeVIP. It is like Check, but a host that does not answer ARP or NDP yields
+// an inconclusive error, because it may be on another link. The probe of its own address detects a dead host.
+func (c *Checks) Probe(path netstate.Path) error {
+	host, err := c.find(context.Background(), path.Via)
+	if errors.Is(err, errNoHost) {
 		return fmt.Errorf("%w: %w", health.ErrInconclusive, err)
-	case len(found.Answers[server]) == 0:
-		return errors.New("the host does not answer")
 	}
-	to := vipprobe.Director{Node: server.String(), MAC: found.Answers[server][0][:], IsServer: true}
-	service := netstate.ServiceKey{Key: netstate.Key{Addr: target.Addr}, Protocol: netstate.TCP, Port: target.Port}
-	switch results, err := l.Connect(ctx, origin, to, []netstate.ServiceKey{service}); {
+	if err != nil {
+		return err
+	}
+	// A real server that is also a director must answer itself, as it does for clients.
+	host.to.Forwarded = true
+	deadline := time.Now().Add(probeTimeout)
+	ctx, cancel := context.WithDeadline(context.Background(), deadline)
+	defer cancel()
+	switch err := host.connect(ctx, path.To); {
+	case !errors.Is(err, context.DeadlineExceeded):
+		return err
+	case time.Since(deadline) > maxLateness:
+		return fmt.Errorf("%w: timed out while this process was paused", health.ErrInconclusive)
+	default:
+		return errSilent
+	}
+}
+
+// foundHost is a real server whose MAC address is known.
+type foundHost struct {
+	link   *Link
+	origin vipprobe.Prober
+	to     vipprobe.Director
+}
+
+// find resolves the MAC address of a real server.
+func (c *Checks) find(ctx context.Context, server netip.Addr) (foundHost, error) {
+	link := c.linkTo(server)
+	if link == nil {
+		return foundHost{}, errNoLink
+	}
+	origin, ready := link.Origin()
+	if !ready {
+		return foundHost{}, errNoLink
+	}
+	switch found, err := link.Network.Probe(ctx, []netip.Addr{server}); {
+	case ctx.Err() != nil:
+		return foundHost{}, ctx.Err()
+	case err != nil:
+		return foundHost{}, fmt.Errorf("%w: %w", health.ErrInconclusive, err)
+	case len(found.Answers[server]) == 0:
+		return foundHost{}, errNoHost
+	default:
+		return foundHost{link, origin, vipprobe.Director{Node: server.String(), MAC: found.Answers[server][0][:], IsServer: true}}, nil
+	}
+}
+
+func (h foundHost) connect(ctx context.Context, vip netip.AddrPort) error {
+	service := netstate.ServiceKey{Key: netstate.Key{Addr: vip.Addr()}, Protocol: netstate.TCP, Port: vip.Port()}
+	switch results, err := h.link.Connect(ctx, h.origin, h.to, []netstate.ServiceKey{service}); {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil || len(results) != 1:
@@ -105,7 +157,7 @@ func (l *Link) checkVIP(ctx context.Context, target health.Target) error {
 	case results[0].State == vipprobe.Refused, results[0].State == vipprobe.RoutedBack:
 		return errors.New("it refuses connections to the VIP: it lacks the VIP on lo, or no program listens there")
 	case results[0].State == vipprobe.Dropped:
-		return errors.New("it does not answer for the VIP")
+		return errSilent
 	default:
 		return fmt.Errorf("%w: the director has no address of the VIP's family", health.ErrInconclusive)
 	}

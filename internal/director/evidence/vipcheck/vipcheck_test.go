@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
@@ -61,6 +63,39 @@ func TestCheck(t *testing.T) {
 			_, err := c.Check(t.Context(), tc.target)
 			if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) || errors.Is(err, health.ErrInconclusive) != tc.inconclusive {
 				t.Errorf("Check() = %v, want %q", err, tc.want)
+			}
+		})
+	}
+}
+
+func TestProbe(t *testing.T) {
+	path := netstate.Path{To: netip.MustParseAddrPort("192.168.11.200:80"), Via: netip.MustParseAddr("192.168.11.135")}
+	present := hosts{path.Via: {2, 1}}
+	for name, tc := range map[string]struct {
+		network hosts
+		takes   time.Duration
+		want    error
+	}{
+		"VIP answers":             {present, 0, nil},
+		"VIP is silent":           {present, probeTimeout + time.Millisecond, errSilent},
+		"this process was paused": {present, time.Minute, health.ErrInconclusive},
+		"host is not on the link": {hosts{}, 0, health.ErrInconclusive},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			link := &Link{
+				Network: tc.network, Origin: func() (vipprobe.Prober, bool) { return vipprobe.Prober{}, true },
+				Connect: func(_ context.Context, _ vipprobe.Prober, to vipprobe.Director, _ []netstate.ServiceKey) ([]vipprobe.Result, error) {
+					if !to.Forwarded {
+						t.Errorf("%s: a director would schedule the probe", name)
+					}
+					time.Sleep(tc.takes)
+					return []vipprobe.Result{{State: vipprobe.Reached}}, nil
+				},
+			}
+			var c Checks
+			c.Use(func(netip.Addr) *Link { return link })
+			if err := c.Probe(path); !errors.Is(err, tc.want) {
+				t.Errorf("%s: Probe() = %v, want %v", name, err, tc.want)
 			}
 		})
 	}
