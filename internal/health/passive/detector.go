@@ -226,7 +226,8 @@ func (d *Detector) verify(p *prober, path netstate.Path) {
 	if len(servers) == 0 {
 		return // A server without a health check result has not failed a probe.
 	}
-	if servers = p.among(servers); len(servers) == 0 {
+	servers = p.among(servers)
+	if len(servers) == 0 {
 		p.skip(path)
 		return
 	}
@@ -238,8 +239,11 @@ func (d *Detector) verify(p *prober, path netstate.Path) {
 	})
 }
 
+// waitingPaths has the paths that have waited too long for a handshake, with the length of each wait.
+type waitingPaths = map[netstate.Path]time.Duration
+
 // investigate starts the probes for a waiting path. It returns false if too many are running.
-func (d *Detector) investigate(p *prober, path netstate.Path, waiting map[netstate.Path]time.Duration) bool {
+func (d *Detector) investigate(p *prober, path netstate.Path, waiting waitingPaths) bool {
 	trust := p.trust(path)
 	// This path has served clients while it failed probes, so another failed probe would prove nothing.
 	if trust == unreachable {
@@ -285,7 +289,7 @@ func (d *Detector) handshakeAge(server ejection.Server) time.Duration {
 
 // control returns the server of a service that most recently completed a handshake, among those
 // that are not under suspicion and answer probes.
-func (d *Detector) control(p *prober, service ejection.Service, waiting map[netstate.Path]time.Duration) (best ejection.Server, found bool) {
+func (d *Detector) control(p *prober, service ejection.Service, waiting waitingPaths) (best ejection.Server, found bool) {
 	ejected := d.Ejected(service[0].Key.Service.Key)
 	// The pods of a node share a path, and one of them may be dead. A random order finds another.
 	for _, i := range rand.Perm(len(service)) {
