@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -52,12 +51,17 @@ func checkTotals(ctx context.Context) (plan.CheckUsage, error) {
 	}
 	// The first half of the fields are names, and the second half are their values.
 	fields := strings.Fields(counters)
-	column := slices.Index(fields[:len(fields)/2], "PassiveOpens")
-	if column < 0 {
-		return sum, errors.New("/proc/net/snmp does not count accepted connections")
-	}
-	if sum.Checks, err = strconv.ParseFloat(fields[len(fields)/2+column], 64); err != nil {
-		return sum, fmt.Errorf("counting accepted connections: %w", err)
+	// The first counter has complete handshakes, and the second those that a half-open check has reset.
+	for _, name := range []string{"PassiveOpens", "AttemptFails"} {
+		column := slices.Index(fields[:len(fields)/2], name)
+		if column < 0 {
+			return sum, fmt.Errorf("/proc/net/snmp lacks the counter %s", name)
+		}
+		count, err := strconv.ParseFloat(fields[len(fields)/2+column], 64)
+		if err != nil {
+			return sum, fmt.Errorf("reading the counter %s: %w", name, err)
+		}
+		sum.Checks += count
 	}
 	return sum, nil
 }
