@@ -81,6 +81,12 @@ const (
 // list of the fields that come from AnnotationBalancing. The manager reverts edits of these fields.
 const AnnotationDeclaredFields = "lvs-operator.io/declared-fields"
 
+// AnnotationTrafficPolicy on a VirtualServer is Cluster or Local. With Cluster, a pod that has a second interface in a
+// network of its node sees that node's address instead of the clients that it would answer on that interface. With Local,
+// it sees all clients, and must route its replies itself. The manager copies the value from a Service's
+// externalTrafficPolicy. On other VirtualServers, the default is Cluster.
+const AnnotationTrafficPolicy = "lvs-operator.io/external-traffic-policy"
+
 // LabelService on a generated VirtualServer names its Service, which is in the same namespace.
 const LabelService = "lvs-operator.io/service"
 

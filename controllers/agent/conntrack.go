@@ -20,6 +20,8 @@ type Connections interface {
 	Tracked() (entries, capacity int, err error)
 	// TracksReplies reports whether conntrack sees the replies of a pod on the directors' network.
 	TracksReplies(pod netip.Addr) bool
+	// SourceFor returns the address with which the node masquerades connections to a pod, or the zero Addr.
+	SourceFor(pod netip.Addr) netip.Addr
 	// Diverted returns the ports for which local clients still have flows from a diversion.
 	Diverted() []netstate.ServiceKey
 }

@@ -28,6 +28,8 @@ func (c *fakeConnections) Tracked() (entries, capacity int, err error) { return 
 
 func (*fakeConnections) TracksReplies(netip.Addr) bool { return false }
 
+func (*fakeConnections) SourceFor(netip.Addr) netip.Addr { return netip.Addr{} }
+
 func (*fakeConnections) Diverted() []netstate.ServiceKey { return nil }
 
 func TestConnectionsTrackedCondition(t *testing.T) {

@@ -293,7 +293,8 @@ func testRemoval(t *testing.T, c testCluster) {
 	d.expect(applied, "", "wrr slowStart=500µs")
 	d.declare(nil)
 	service, vs := d.expect("", "", "wrr")
-	if len(vs.Annotations) > 0 || len(service.Annotations) != 2 || service.Annotations["example.com/note"] != "kept" {
+	if len(vs.Annotations) != 1 || vs.Annotations[v1alpha1.AnnotationTrafficPolicy] != "Cluster" ||
+		len(service.Annotations) != 2 || service.Annotations["example.com/note"] != "kept" {
 		t.Errorf("the VirtualServer has the annotations %v, and the Service %v", vs.Annotations, service.Annotations)
 	}
 	d.declare("scheduler: fastest")

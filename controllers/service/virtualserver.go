@@ -31,10 +31,12 @@ func serverName(service string, addr netip.Addr) string {
 // It has no range that existing lacks.
 func (view *serviceView) desiredServer(addr netip.Addr, pool string, ports []ipam.Port, existing []v1alpha1.Port) *v1alpha1.VirtualServer {
 	service := view.service
+	policy := cmp.Or(service.Spec.ExternalTrafficPolicy, corev1.ServiceExternalTrafficPolicyCluster)
 	vs := &v1alpha1.VirtualServer{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: service.Namespace, Name: serverName(service.Name, addr),
-			Labels: map[string]string{v1alpha1.LabelService: service.Name},
+			Labels:      map[string]string{v1alpha1.LabelService: service.Name},
+			Annotations: map[string]string{v1alpha1.AnnotationTrafficPolicy: string(policy)},
 			OwnerReferences: []metav1.OwnerReference{{
 				APIVersion: "v1", Kind: "Service", Name: service.Name, UID: service.UID, Controller: new(true), BlockOwnerDeletion: new(false),
 			}},
@@ -92,8 +94,10 @@ func update(vs, desired *v1alpha1.VirtualServer) (differs bool) {
 	vs.Spec.SourceRanges = desired.Spec.SourceRanges
 	vs.Spec.ForwardingMethod = desired.Spec.ForwardingMethod
 	vs.Spec.InternalClients = desired.Spec.InternalClients
-	if record, found := desired.Annotations[internalclients.Annotation]; found {
-		metav1.SetMetaDataAnnotation(&vs.ObjectMeta, internalclients.Annotation, record)
+	for _, name := range []string{internalclients.Annotation, v1alpha1.AnnotationTrafficPolicy} {
+		if value, found := desired.Annotations[name]; found {
+			metav1.SetMetaDataAnnotation(&vs.ObjectMeta, name, value)
+		}
 	}
 	vs.Spec.Egress = desired.Spec.Egress
 	updateScheduler(vs, desired)

@@ -93,8 +93,8 @@ func (p ServicePorts) HasRanges() bool {
 // 0x4000 and 0x8000, Calico 0xffff0000 and Cilium 0x0f00.
 const ReplyMark = 0x1000
 
-// MasqueradeMark is the connection mark bit that distinguishes the last hop's connections to Backends.Remote and
-// Backends.Masqueraded from kube-proxy's. Matching the original destination would also work, but the library encodes that
+// MasqueradeMark is the connection mark bit that distinguishes the last hop's connections to Backends.Remote, Masqueraded
+// and Bypasses from kube-proxy's. Matching the original destination would also work, but the library encodes that
 // match in a form that crashes the nft command.
 const MasqueradeMark = 0x2000
 
@@ -112,6 +112,8 @@ type Backends struct {
 	// Masqueraded are the sorted pods that see the node's address instead of the client's, because
 	// their replies would otherwise bypass the node.
 	Masqueraded []netip.Addr
+	// Bypasses are sorted. They do the same for some clients of other pods.
+	Bypasses []Bypass
 	// Diverted means that Pods get only the connections that directors still send. The node's own
 	// pods and processes connect to Remote, or through the directors if Remote is empty.
 	Diverted bool
@@ -131,6 +133,20 @@ type Backends struct {
 	// OwnReplyMark is the mark for connections that arrive on OwnPodsEnd: the one that they would get if another
 	// director had sent them. It is 0 if their replies need none.
 	OwnReplyMark uint32
+}
+
+// Bypass describes the clients that a pod would answer on a second interface, where the node cannot translate the replies.
+// The node therefore translates the source of their connections.
+type Bypass struct {
+	Pod     netip.Addr
+	Clients netip.Prefix
+	// Source replaces their addresses. If it is the zero Addr, they are masqueraded.
+	Source netip.Addr
+}
+
+// Compare orders bypasses by pod, then clients, then source.
+func (b Bypass) Compare(other Bypass) int {
+	return cmp.Or(b.Pod.Compare(other.Pod), b.Clients.Compare(other.Clients), b.Source.Compare(other.Source))
 }
 
 // Backend is a pod that receives new connections.
@@ -168,7 +184,7 @@ func (b Backends) Equal(other Backends) bool {
 	return b.Persistence == other.Persistence && b.PersistencePrefix == other.PersistencePrefix && b.Stateless == other.Stateless &&
 		b.Diverted == other.Diverted && slices.Equal(b.Remote, other.Remote) && slices.Equal(b.Masqueraded, other.Masqueraded) &&
 		slices.Equal(b.Pods, other.Pods) && slices.Equal(b.Failed, other.Failed) && slices.Equal(b.Refused, other.Refused) &&
-		b.Node == other.Node && b.LeftToProxy == other.LeftToProxy && b.OwnReplyMark == other.OwnReplyMark
+		b.Node == other.Node && b.LeftToProxy == other.LeftToProxy && b.OwnReplyMark == other.OwnReplyMark && slices.Equal(b.Bypasses, other.Bypasses)
 }
 
 // A director reaches the pods of its own node through a veth pair. Packets sent on OwnPodsLink

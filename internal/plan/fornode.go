@@ -37,6 +37,8 @@ type AgentView struct {
 	// TracksReplies reports whether the replies of a pod on the directors' network pass through the
 	// node's connection tracking. Nil means that they do not.
 	TracksReplies func(pod netip.Addr) bool
+	// Bypasses returns the clients that a pod would answer on a second interface, sorted. It may be nil.
+	Bypasses func(pod types.UID, addr netip.Addr) []netstate.Bypass
 }
 
 // ForNode returns what a node forwards to its pods. The snapshot must contain only that node's
@@ -57,7 +59,7 @@ func ForNode(s Snapshot, view AgentView) nodeplan.Plan {
 			res := newResolver(&s, admitter)
 			pods := slices.DeleteFunc(res.candidates(vs), func(c *candidate) bool { return !c.method.ViaNode })
 			if len(pods) > 0 {
-				view.addServices(&result, res, vs, obj.UID, pods)
+				view.addServices(&result, res, vs, obj, pods)
 			}
 		}
 	}
@@ -65,7 +67,7 @@ func ForNode(s Snapshot, view AgentView) nodeplan.Plan {
 }
 
 // addServices adds the VirtualServer's ports on the snapshot's VIP. pods are sorted by address.
-func (v *AgentView) addServices(result *nodeplan.Plan, res *resolver, vs *parsed.VirtualServer, uid types.UID, pods []*candidate) {
+func (v *AgentView) addServices(result *nodeplan.Plan, res *resolver, vs *parsed.VirtualServer, obj *v1alpha1.VirtualServer, pods []*candidate) {
 	s := res.snapshot
 	service := nodeplan.Service{
 		VirtualServer: vs, Refused: s.refusedClients(vs), Ejects: s.ejects(vs), Stateless: s.usesBGP() && vs.Service.Stateless(),
@@ -75,6 +77,7 @@ func (v *AgentView) addServices(result *nodeplan.Plan, res *resolver, vs *parsed
 	if v.Ejected != nil {
 		service.Ejected = v.Ejected(s.Key)
 	}
+	var bypasses []netstate.Bypass
 	for _, c := range pods {
 		result.Pods[c.uid] = struct{}{}
 		// A pod on the directors' network, such as one with macvlan, can reply without passing its node. The
@@ -84,6 +87,8 @@ func (v *AgentView) addServices(result *nodeplan.Plan, res *resolver, vs *parsed
 		tracked := onLAN && v.TracksReplies != nil && v.TracksReplies(c.addr)
 		if onLAN && !tracked {
 			service.Masqueraded = append(service.Masqueraded, c.addr)
+		} else if v.Bypasses != nil && !c.pod.HostNetwork && mayHideClients(obj) {
+			bypasses = append(bypasses, v.Bypasses(c.uid, c.addr)...)
 		}
 	}
 	for _, ports := range vs.PortGroups() {
@@ -95,9 +100,20 @@ func (v *AgentView) addServices(result *nodeplan.Plan, res *resolver, vs *parsed
 			}
 		}
 		service.Remote = func() []netstate.Backend { return v.remote(vs, service.Key, ports) }
-		service.Pods = v.addPods(result, res, &service, uid, ports, pods)
+		service.Pods = v.addPods(result, res, &service, obj.UID, ports, pods)
 		result.AddService(service, v.InServiceSince, v.Now)
+		if backends, added := result.Services[service.Key]; added {
+			backends.Bypasses = bypasses
+			result.Services[service.Key] = backends
+		}
 	}
+}
+
+// mayHideClients reports whether a VirtualServer has the traffic policy Cluster. The policy of a Service is unknown until
+// the manager has recorded it.
+func mayHideClients(obj *v1alpha1.VirtualServer) bool {
+	policy := obj.Annotations[v1alpha1.AnnotationTrafficPolicy]
+	return policy == "Cluster" || policy == "" && obj.Labels[v1alpha1.LabelService] == ""
 }
 
 // addPods adds the endpoints and probes of one service to the plan, and returns its usable pods.

@@ -150,6 +150,10 @@ func drawBackends(t *rapid.T, vip netip.Addr, port uint16) netstate.Backends {
 	if sometimes(t, "masqueraded") {
 		b.Masqueraded = []netip.Addr{b.Pods[0].Addr}
 	}
+	if sometimes(t, "second interface") {
+		clients := netip.PrefixFrom(vip, oneOf(t, "clients", 0, 24)).Masked()
+		b.Bypasses = []netstate.Bypass{{Pod: b.Pods[0].Addr, Clients: clients, Source: oneOf(t, "source", netip.Addr{}, netstate.DeliveryAddress(vip))}}
+	}
 	if sometimes(t, "refused") {
 		b.Refused = []netstate.ClientRange{netstate.NewClientRange(hostFor(vip, 50), hostFor(vip, 60))}
 	}

@@ -194,6 +194,7 @@ func TestNetworkPolicyByAddress(t *testing.T) {
 			name:      "without a policy the node is blamed",
 			changes:   []change{withPod, podIgnoresDirectors},
 			wantCause: "DroppedOnNode",
+			wantText:  "or the pods reply on a second interface",
 		},
 	})
 }

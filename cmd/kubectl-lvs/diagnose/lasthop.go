@@ -14,6 +14,11 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
+// bypassHint covers the interfaces that agents do not handle: those under the policy Local, and those that the pod's
+// annotation network-status omits.
+const bypassHint = "if a pod replies on a second interface, as with Multus or a VPN, " +
+	"set externalTrafficPolicy to Cluster; if that does not help, use the forwarding method ClusterProxy"
+
 // hop is the evidence about one node that forwards to its pods.
 type hop struct {
 	name string
@@ -150,6 +155,9 @@ func (e *evidence) brokenHop(h *hop) (finding, bool) {
 		// A network policy may admit clients and drop the node's own connections.
 		reply := probeOf(h.fromAgent, pod.Address).Direct
 		silentToAll := reply == telemetry.Silent && h.fromDirector.VIP != telemetry.Accepted && e.objects.policies[pod.Pod] == ""
+		if silentToAll && !selectsNodes(e.vs) {
+			return e.notListening(h, pod).with(bypassHint), true
+		}
 		if reply == telemetry.Refused || silentToAll {
 			return e.notListening(h, pod), true
 		}
@@ -176,9 +184,10 @@ func (e *evidence) brokenHop(h *hop) (finding, bool) {
 			fix(sectionNode, "Find the rule on "+h.name+" that drops clients' packets", "nft list ruleset"), true
 	case h.dropped():
 		// The command is no firewall rule, because that could precede and disable Calico's policies.
-		return failure(CauseDroppedOnNode, "%s translates packets for its pods, but a firewall or a NetworkPolicy keeps them from the pods", h.name).
+		return failure(CauseDroppedOnNode, "%s translates packets for its pods, but gets no reply: "+
+			"a firewall or a NetworkPolicy drops them, or the pods reply on a second interface", h.name).
 			fix(sectionNode, "Admit the clients' own addresses in the network policies, or let the firewall of "+h.name+" forward to pods",
-				"kubectl -n %s describe networkpolicies", e.vs.Namespace), true
+				"kubectl -n %s describe networkpolicies", e.vs.Namespace).with(bypassHint), true
 	default:
 		return failure(CauseNotForwarded, "%s does not forward a connection to the VIP to its %s", h.name, backends(e.vs)).
 			fix(sectionNode, "Look for a rule on "+h.name+" that drops the packets before DNAT. "+

@@ -29,6 +29,9 @@ func (c connections) TracksReplies(pod netip.Addr) bool {
 	return routetable.TracksReplies(c.sysctls, pod)
 }
 
+// SourceFor returns the address with which the node masquerades connections to a pod.
+func (connections) SourceFor(pod netip.Addr) netip.Addr { return routetable.SourceFor(pod) }
+
 // Diverted returns the ports for which local clients still have flows from a diversion.
 func (c connections) Diverted() []netstate.ServiceKey { return c.Flows().Diverted() }
 

@@ -26,6 +26,7 @@ func describeService(service netstate.ServiceKey, backends netstate.Backends) (t
 	if len(backends.Masqueraded) > 0 {
 		chain.Add(markForMasquerading())
 	}
+	chain.Add(markBypasses(f, backends.Bypasses)...)
 	for _, pod := range affinityPods(backends) {
 		t.Sets = append(t.Sets, nft.Set{Set: affinitySet(service, pod)})
 	}

@@ -55,7 +55,7 @@ func sizeOf(b netstate.Backends) int {
 	} else if b.Persistence == 0 {
 		_, slots = sharesOf(b.Pods[:min(len(b.Pods), maxSlots)])
 	}
-	rules := 2 + len(b.Refused) + 3*len(affinityPods(b))
+	rules := 2 + len(b.Refused) + len(b.Bypasses) + 3*len(affinityPods(b))
 	if b.Diverted {
 		rules, slots = rules+2+len(b.Refused), slots+persistentSlots
 	}

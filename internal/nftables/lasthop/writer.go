@@ -63,6 +63,11 @@ func (w *writer) changeLayout(have, want netstate.LastHop) error {
 			return err
 		}
 	}
+	if before, after := bypassesOf(have), bypassesOf(want); !slices.Equal(before, after) {
+		if err := w.replaceChains(bypassTranslation(before), bypassTranslation(after)); err != nil {
+			return err
+		}
+	}
 	hadUDP, hasUDP := hasUDPPod(have), hasUDPPod(want)
 	if hadUDP && !hasUDP {
 		w.deleteChain(returnsChain.In(podsTable()).Chain)

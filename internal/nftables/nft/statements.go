@@ -69,6 +69,11 @@ func dup(index int) Expr {
 // Masquerade translates the source to an address of the outgoing interface.
 func Masquerade() Expr { return Expr{&expr.Masq{}} }
 
+// SNATAddress is "snat to address". A packet keeps its port if that is free.
+func SNATAddress(to netip.Addr) Expr {
+	return Address(to).then(&expr.NAT{Type: expr.NATTypeSourceNAT, Family: uint32(FamilyOf(to).TableFamily), RegAddrMin: firstRegister})
+}
+
 // IdentityDNAT translates the destination to itself, which prevents any later DNAT.
 func (f Family) IdentityDNAT() Expr { return f.Daddr().then(f.dnat(0)) }
 
