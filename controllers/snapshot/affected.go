@@ -162,10 +162,11 @@ func serviceOf(slice *discoveryv1.EndpointSlice) types.NamespacedName {
 // new object, and after is nil for a deleted one.
 
 func (c *Cluster) podChanged(ctx context.Context, before, after *corev1.Pod) Keys {
-	if before != nil && after != nil && reflect.DeepEqual(PlanPod(before), PlanPod(after)) {
-		return nil
-	}
 	keys := Keys{}
+	c.addForHostPorts(keys, before, after)
+	if before != nil && after != nil && reflect.DeepEqual(PlanPod(before), PlanPod(after)) {
+		return keys
+	}
 	c.addForPod(ctx, keys, cmp.Or(after, before))
 	if before != nil && after != nil && !maps.Equal(before.Labels, after.Labels) {
 		// The new labels no longer lead to a VirtualServer that the pod has just left, so the old ones are looked up

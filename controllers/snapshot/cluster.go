@@ -116,6 +116,9 @@ func (c *Cluster) Snapshot(ctx context.Context, site Site, pool string, key nets
 	}
 	missing, err = c.Workloads.addTo(ctx, &s)
 	c.Nodes.addAgentsTo(&s)
+	if err == nil {
+		err = c.addHostPortsTo(ctx, &s, site.Node)
+	}
 	return s, missing, err
 }
 

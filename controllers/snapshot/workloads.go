@@ -36,6 +36,7 @@ var allKinds = [...]Kinds{Pods, EndpointSlices, RealServerNodes, AddressClaims}
 // Names of the cache's field indexes.
 const (
 	podNodeIndex      = "spec.nodeName"
+	hostPortNodeIndex = "hostPorts.nodeName"
 	sliceServiceIndex = "serviceName"
 	slicePodIndex     = "endpoints.targetRef.name"
 )
@@ -144,7 +145,7 @@ func (w *Workloads) informer(ctx context.Context, object client.Object) (cache.I
 func Indexes(kind Kinds) (client.Object, map[string]client.IndexerFunc) {
 	switch kind {
 	case Pods:
-		return &corev1.Pod{}, map[string]client.IndexerFunc{podNodeIndex: indexPodNode}
+		return &corev1.Pod{}, map[string]client.IndexerFunc{podNodeIndex: indexPodNode, hostPortNodeIndex: indexHostPortNode}
 	case EndpointSlices:
 		return &discoveryv1.EndpointSlice{}, map[string]client.IndexerFunc{sliceServiceIndex: indexSliceService, slicePodIndex: indexSlicePods}
 	case AddressClaims:

@@ -89,7 +89,7 @@ func (d *Desired) add(vs *parsed.VirtualServer, res *resolver) {
 		d.State.Services[key] = service
 		d.Owners[key] = vs.Name
 		if guarded {
-			d.addGuardEntries(key, ports, qualifiers, local)
+			d.addGuardEntries(key, ports, qualifiers, local, s.LocalNode.HostPorts)
 		}
 		servers, weights := d.addDestinations(key, ports, vs, candidates, res)
 		policy := resolvePolicy(&vs.Policy, weights)

@@ -32,9 +32,13 @@ func (s *Snapshot) qualifiers(vs *parsed.VirtualServer, marked bool) (entries []
 }
 
 // addGuardEntries adds the entries for the ports of one service. local means that this node may be
-// one of its real servers.
-func (d *Desired) addGuardEntries(service netstate.ServiceKey, ports []parsed.Port, qualifiers []netstate.GuardKey, local bool) {
+// one of its real servers. IPVS keeps the local clients of hostPorts, because it gets its packets untracked, and so no NAT
+// rule can capture them.
+func (d *Desired) addGuardEntries(
+	service netstate.ServiceKey, ports []parsed.Port, qualifiers []netstate.GuardKey, local bool, hostPorts []netstate.ServicePort,
+) {
 	for i, p := range ports {
+		isHostPort := slices.ContainsFunc(hostPorts, func(h netstate.ServicePort) bool { return p.Range().Contains(h.Protocol, h.Number) })
 		entries := []netstate.GuardKey{{}, {Marked: service.Marked}}
 		if i > 0 {
 			entries = []netstate.GuardKey{{Marked: true, For: netstate.ServicePort{Protocol: service.Protocol, Number: service.Port}}}
@@ -43,7 +47,7 @@ func (d *Desired) addGuardEntries(service netstate.ServiceKey, ports []parsed.Po
 			entries = append(entries, netstate.GuardKey{Remote: true})
 		}
 		for _, k := range append(entries, qualifiers...) {
-			if k.Stateful && p.Protocol != netstate.TCP {
+			if k.Stateful && p.Protocol != netstate.TCP || k.Internal && isHostPort {
 				continue
 			}
 			k.VIP = d.Key.Addr

@@ -31,8 +31,7 @@ func (e *evidence) capturedByHostPort() finding {
 }
 
 func (e *evidence) affectsClient(c *hostport.Conflict) bool {
-	forwards := c.Node == e.active || e.usesBGP
-	if forwards && c.Path != hostport.LocalClients {
+	if c.Node == e.active || e.usesBGP {
 		return true
 	}
 	isOnNode := slices.ContainsFunc(e.pool, func(d v1alpha1.Director) bool {

@@ -22,8 +22,6 @@ const (
 	Delegated Path = iota
 	// Unguarded means that the pool has no guard, which affects all clients.
 	Unguarded
-	// LocalClients means that kube-proxy handles the pods and processes of the director's node.
-	LocalClients
 )
 
 // Conflict is a host port on a director's node that is also a port of a VIP.
@@ -39,15 +37,10 @@ type Conflict struct {
 
 // pathOf reports whether a director exposes a VirtualServer's ports to portmap.
 func pathOf(spec *v1alpha1.VirtualServerSpec, mode v1alpha1.KubeProxyMode, unguarded bool) (_ Path, exposed bool) {
-	portmapIsFirst := mode == v1alpha1.KubeProxyNFTables
-	switch {
-	case spec.ForwardingMethod == v1alpha1.ForwardingMethodClusterProxy:
-		return Delegated, portmapIsFirst
-	case unguarded:
-		return Unguarded, true
-	default:
-		return LocalClients, portmapIsFirst && spec.InternalClients == v1alpha1.InternalClientsClusterProxy
+	if spec.ForwardingMethod == v1alpha1.ForwardingMethodClusterProxy {
+		return Delegated, mode == v1alpha1.KubeProxyNFTables
 	}
+	return Unguarded, unguarded
 }
 
 // onNode returns a copy of base for each pod that has one of the ports as a host port.
@@ -117,30 +110,16 @@ func isBackend(pod *corev1.Pod, vs *v1alpha1.VirtualServer, serviceSelector map[
 
 // String describes the conflict and whom it affects.
 func (c *Conflict) String() string {
-	clients := "all clients that reach " + c.Node
-	if c.Path == LocalClients {
-		clients = "the pods and processes of " + c.Node
-	}
-	return fmt.Sprintf("pod %s/%s has the host port %d, and can answer for %s to %s", c.Pod.Namespace, c.Pod.Name, c.Port.Port, c.Port, clients)
+	return fmt.Sprintf("pod %s/%s has the host port %d, and can answer for %s to all clients that reach %s",
+		c.Pod.Namespace, c.Pod.Name, c.Port.Port, c.Port, c.Node)
 }
 
 // Remedy returns a sentence that introduces a command.
 func (c *Conflict) Remedy() (remedy, command string) {
-	vs := c.VirtualServer
-	switch generated := vs.Labels[v1alpha1.LabelService] != ""; {
-	case c.Path == Unguarded:
+	if c.Path == Unguarded {
 		return "Enable the guard, for the chart's pool with the value pool.guard. This shows the pool",
-			"kubectl describe directorpools.lvs-operator.io " + vs.Spec.DirectorPoolName
-	case c.Path == LocalClients && !generated:
-		return "Let the directors handle these clients", fmt.Sprintf(
-			`kubectl -n %s patch virtualservers.lvs-operator.io %s --type=merge -p '{"spec":{"internalClients":"Directors"}}'`, vs.Namespace, vs.Name)
-	// With services.internalClients=ClusterProxy, the method is Node already, and the annotation has no effect.
-	case c.Path == LocalClients && vs.Spec.ForwardingMethod != v1alpha1.ForwardingMethodNode:
-		return "Let the directors handle these clients, which can end their open connections", fmt.Sprintf(
-			"kubectl -n %s annotate service %s %s=%s --overwrite",
-			vs.Namespace, vs.Spec.ServiceName, v1alpha1.AnnotationForwardingMethod, v1alpha1.ForwardingMethodNode)
-	default:
-		return "Remove the host port from that pod's workload, keep the pod off the directors, or use another port for the VIP",
-			fmt.Sprintf("kubectl -n %s describe pod %s", c.Pod.Namespace, c.Pod.Name)
+			"kubectl describe directorpools.lvs-operator.io " + c.VirtualServer.Spec.DirectorPoolName
 	}
+	return "Remove the host port from that pod's workload, keep the pod off the directors, or use another port for the VIP",
+		fmt.Sprintf("kubectl -n %s describe pod %s", c.Pod.Namespace, c.Pod.Name)
 }

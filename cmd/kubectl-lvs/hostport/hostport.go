@@ -4,7 +4,7 @@
 // The CNI plugin portmap translates a host port for every local destination, and a VIP is a local address of each
 // director. The guard hides packets for IPVS from all NAT rules, but not those that it leaves to kube-proxy. In
 // iptables mode, kube-proxy's rules precede portmap's. In nftables mode, the two have the same priority, and
-// portmap's usually run first.
+// portmap's usually run first. If kube-proxy handles only internal clients, the director itself keeps such a port in IPVS.
 package hostport
 
 import (

@@ -13,7 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 )
 
-// site has a conflict: kube-proxy in nftables mode handles a Service's local clients, and a pod on the director has its port.
+// site has a conflict: kube-proxy in nftables mode handles a Service's clients, and a pod on the director has its port.
 type site struct {
 	vs       v1alpha1.VirtualServer
 	director v1alpha1.Director
@@ -27,7 +27,7 @@ func newSite() *site {
 	s.vs.ObjectMeta = metav1.ObjectMeta{Namespace: "shop", Name: "web-1", Labels: map[string]string{v1alpha1.LabelService: "web"}}
 	s.vs.Spec = v1alpha1.VirtualServerSpec{
 		Addresses: []v1alpha1.IPAddress{"192.0.2.1"}, Ports: []v1alpha1.Port{{Port: 80}},
-		ServiceName: "web", InternalClients: v1alpha1.InternalClientsClusterProxy,
+		ServiceName: "web", ForwardingMethod: v1alpha1.ForwardingMethodClusterProxy,
 	}
 	s.director.Name = "lb-1"
 	s.director.Status.KubeProxyMode = v1alpha1.KubeProxyNFTables
@@ -39,28 +39,25 @@ func newSite() *site {
 }
 
 func TestFind(t *testing.T) {
-	const annotate, remove = "annotate service web lvs-operator.io/forwarding-method=Node", "Remove the host port"
+	const remove = "Remove the host port"
 	iptables := func(s *site) { s.director.Status.KubeProxyMode = v1alpha1.KubeProxyIPTables }
-	delegated := func(s *site) { s.vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodClusterProxy }
+	byDirectors := func(s *site) { s.vs.Spec.ForwardingMethod = "" }
 	unguarded := func(s *site) { s.pool.Spec.Guard = v1alpha1.GuardDisabled }
 	for name, tc := range map[string]struct {
 		change func(*site)
 		// want is a part of the description and the remedy, or empty if there is no conflict.
 		want string
 	}{
-		"local clients":             {func(*site) {}, "to the pods and processes of lb-1"},
-		"their remedy":              {func(*site) {}, annotate},
-		"a user's VirtualServer":    {func(s *site) { s.vs.Labels = nil }, `"internalClients":"Directors"`},
-		"the method is Node":        {func(s *site) { s.vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodNode }, remove},
-		"delegated":                 {delegated, "all clients that reach lb-1" + remove},
-		"no guard":                  {func(s *site) { iptables(s); unguarded(s) }, "pool.guard"},
+		"only internal clients":     {func(s *site) { byDirectors(s); s.vs.Spec.InternalClients = v1alpha1.InternalClientsClusterProxy }, ""},
+		"delegated":                 {func(*site) {}, "all clients that reach lb-1" + remove},
+		"no guard":                  {func(s *site) { iptables(s); byDirectors(s); unguarded(s) }, "pool.guard"},
 		"in a range":                {func(s *site) { s.vs.Spec.Ports[0] = v1alpha1.Port{Port: 70, EndPort: 90} }, "192.0.2.1:80/TCP"},
-		"on all addresses":          {func(s *site) { s.port.HostIP = "0.0.0.0" }, annotate},
-		"on the VIP":                {func(s *site) { s.port.HostIP = "192.0.2.1" }, annotate},
+		"on all addresses":          {func(s *site) { s.port.HostIP = "0.0.0.0" }, remove},
+		"on the VIP":                {func(s *site) { s.port.HostIP = "192.0.2.1" }, remove},
 		"on the node's address":     {func(s *site) { s.port.HostIP = "192.0.2.21" }, ""},
 		"iptables mode":             {iptables, ""},
-		"delegated to iptables":     {func(s *site) { iptables(s); delegated(s); unguarded(s) }, ""},
-		"directors handle all":      {func(s *site) { s.vs.Spec.InternalClients = "" }, ""},
+		"delegated to iptables":     {func(s *site) { iptables(s); unguarded(s) }, ""},
+		"directors handle all":      {byDirectors, ""},
 		"another port":              {func(s *site) { s.port.HostPort = 81 }, ""},
 		"another protocol":          {func(s *site) { s.port.Protocol = corev1.ProtocolUDP }, ""},
 		"another family":            {func(s *site) { s.vs.Spec.Addresses[0] = "2001:db8::1" }, ""},
@@ -69,7 +66,7 @@ func TestFind(t *testing.T) {
 		"the host network":          {func(s *site) { s.pod.Spec.HostNetwork = true }, ""},
 		"a finished pod":            {func(s *site) { s.pod.Status.Phase = corev1.PodSucceeded }, ""},
 		"a pod of the Service":      {func(s *site) { s.pod.Namespace = "shop" }, ""},
-		"a neighbor of the Service": {func(s *site) { s.pod.Namespace, s.pod.Labels = "shop", nil }, annotate},
+		"a neighbor of the Service": {func(s *site) { s.pod.Namespace, s.pod.Labels = "shop", nil }, remove},
 	} {
 		s := newSite()
 		tc.change(s)

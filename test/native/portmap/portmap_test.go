@@ -39,9 +39,6 @@ func TestConflictsMatchTraffic(t *testing.T) {
 		t.Run(string(mode), func(t *testing.T) {
 			s := newSite(t, mode)
 			t.Run("Auto", func(t *testing.T) { s.compareHostPorts(t, localByKubeProxy) })
-			if mode == v1alpha1.KubeProxyNFTables {
-				t.Run("printed remedy", s.applyRemedy)
-			}
 			s.setMethod(t, v1alpha1.ForwardingMethodClusterProxy)
 			t.Run("ClusterProxy", func(t *testing.T) { s.compareHostPorts(t, allByKubeProxy) })
 			s.setMethod(t, v1alpha1.ForwardingMethodNode)
@@ -53,7 +50,8 @@ func TestConflictsMatchTraffic(t *testing.T) {
 	}
 }
 
-// compareHostPorts tries each kind of host port. usual are the answers without one.
+// compareHostPorts tries each kind of host port. usual are the answers without one. A director that leaves only its local
+// clients to kube-proxy must keep them in IPVS while a host port would capture them.
 func (s *site) compareHostPorts(t *testing.T, usual answers) {
 	t.Helper()
 	s.await(t, usual)
@@ -68,8 +66,17 @@ func (s *site) compareHostPorts(t *testing.T, usual answers) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s.mapHostPort(t, port)
-			s.compare(t, usual)
+			want := usual
+			coversVIP := port.HostPort == 80 && port.Protocol == "" && port.HostIP != s.director.IP()
+			if coversVIP && usual == localByKubeProxy && s.director.DirectorStatus(t).KubeProxyMode == v1alpha1.KubeProxyNFTables {
+				want = allByIPVS
+			}
+			if usual == localByKubeProxy {
+				s.await(t, want)
+			}
+			s.compare(t, want)
 		})
+		s.await(t, usual)
 	}
 }
 
@@ -77,29 +84,14 @@ func (s *site) compareHostPorts(t *testing.T, usual answers) {
 func (s *site) compare(t *testing.T, usual answers) {
 	t.Helper()
 	reported := usual
-	for _, conflict := range s.conflicts(t) {
-		reported.Process, reported.Pod = hostPortPod, hostPortPod
-		if conflict.Path != hostport.LocalClients {
-			reported.External = hostPortPod
-		}
+	if len(s.conflicts(t)) > 0 {
+		reported = answers{hostPortPod, hostPortPod, hostPortPod}
 	}
 	got, err := ask(t.Context())
 	rigtest.Must(t, err)
 	if diff := cmp.Diff(reported, got); diff != "" {
 		t.Errorf("the answers differ (-reported +real):\n%s", diff)
 	}
-}
-
-func (s *site) applyRemedy(t *testing.T) {
-	s.mapHostPort(t, corev1.ContainerPort{HostPort: 80})
-	conflicts := s.conflicts(t)
-	if len(conflicts) != 1 {
-		t.Fatalf("got %d conflicts, want 1", len(conflicts))
-	}
-	_, command := conflicts[0].Remedy()
-	rigtest.Sh(t, s.director.Name, "export PATH="+network.BinDir+" KUBECONFIG="+network.Kubeconfig("admin")+"; "+command)
-	s.await(t, allByIPVS)
-	s.compare(t, allByIPVS)
 }
 
 // conflicts returns what kubectl lvs check and why report for the Service.

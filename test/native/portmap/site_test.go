@@ -40,7 +40,7 @@ const ipvsStandIn = `table ip ipvs {
 }`
 
 func TestMain(m *testing.M) {
-	rigtest.Main(m, rigtest.Options{Native: files, Kubectl: true, KubeProxy: true})
+	rigtest.Main(m, rigtest.Options{Native: files, KubeProxy: true})
 }
 
 // files runs outside the rig.
