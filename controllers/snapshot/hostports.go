@@ -27,7 +27,8 @@ type hostPort struct {
 }
 
 func (p hostPort) covers(vip netip.Addr) bool {
-	return !p.addr.IsValid() || p.addr == vip || p.addr.IsUnspecified() && p.addr.Is4() == vip.Is4()
+	coversFamily := p.addr.IsUnspecified() && p.addr.Is4() == vip.Is4()
+	return !p.addr.IsValid() || p.addr == vip || coversFamily
 }
 
 // isMapped reports whether a port is a host port that needs translation.
@@ -96,7 +97,8 @@ func (c *Cluster) addHostPortsTo(ctx context.Context, s *plan.Snapshot, node str
 func (c *Cluster) addForHostPorts(keys Keys, before, after *corev1.Pod) {
 	old, current := hostPortsOf(before), hostPortsOf(after)
 	// A pod can replace one of the same name on another node while the watch is interrupted.
-	if slices.Equal(old, current) && (len(old) == 0 || before.Spec.NodeName == after.Spec.NodeName) {
+	moved := before != nil && after != nil && before.Spec.NodeName != after.Spec.NodeName
+	if slices.Equal(old, current) && !moved {
 		return
 	}
 	if len(old) > 0 && c.Nodes.portmapIsFirst(before.Spec.NodeName) {

@@ -184,7 +184,8 @@ func (b Backends) Equal(other Backends) bool {
 	return b.Persistence == other.Persistence && b.PersistencePrefix == other.PersistencePrefix && b.Stateless == other.Stateless &&
 		b.Diverted == other.Diverted && slices.Equal(b.Remote, other.Remote) && slices.Equal(b.Masqueraded, other.Masqueraded) &&
 		slices.Equal(b.Pods, other.Pods) && slices.Equal(b.Failed, other.Failed) && slices.Equal(b.Refused, other.Refused) &&
-		b.Node == other.Node && b.LeftToProxy == other.LeftToProxy && b.OwnReplyMark == other.OwnReplyMark && slices.Equal(b.Bypasses, other.Bypasses)
+		b.Node == other.Node && b.LeftToProxy == other.LeftToProxy && b.OwnReplyMark == other.OwnReplyMark &&
+		slices.Equal(b.Bypasses, other.Bypasses)
 }
 
 // A director reaches the pods of its own node through a veth pair. Packets sent on OwnPodsLink

@@ -67,7 +67,9 @@ func ForNode(s Snapshot, view AgentView) nodeplan.Plan {
 }
 
 // addServices adds the VirtualServer's ports on the snapshot's VIP. pods are sorted by address.
-func (v *AgentView) addServices(result *nodeplan.Plan, res *resolver, vs *parsed.VirtualServer, obj *v1alpha1.VirtualServer, pods []*candidate) {
+func (v *AgentView) addServices(
+	result *nodeplan.Plan, res *resolver, vs *parsed.VirtualServer, obj *v1alpha1.VirtualServer, pods []*candidate,
+) {
 	s := res.snapshot
 	service := nodeplan.Service{
 		VirtualServer: vs, Refused: s.refusedClients(vs), Ejects: s.ejects(vs), Stateless: s.usesBGP() && vs.Service.Stateless(),
@@ -112,8 +114,10 @@ func (v *AgentView) addServices(result *nodeplan.Plan, res *resolver, vs *parsed
 // mayHideClients reports whether a VirtualServer has the traffic policy Cluster. The policy of a Service is unknown until
 // the manager has recorded it.
 func mayHideClients(obj *v1alpha1.VirtualServer) bool {
-	policy := obj.Annotations[v1alpha1.AnnotationTrafficPolicy]
-	return policy == "Cluster" || policy == "" && obj.Labels[v1alpha1.LabelService] == ""
+	if policy := obj.Annotations[v1alpha1.AnnotationTrafficPolicy]; policy != "" {
+		return policy == "Cluster"
+	}
+	return obj.Labels[v1alpha1.LabelService] == ""
 }
 
 // addPods adds the endpoints and probes of one service to the plan, and returns its usable pods.

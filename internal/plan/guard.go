@@ -47,7 +47,10 @@ func (d *Desired) addGuardEntries(
 			entries = append(entries, netstate.GuardKey{Remote: true})
 		}
 		for _, k := range append(entries, qualifiers...) {
-			if k.Stateful && p.Protocol != netstate.TCP || k.Internal && isHostPort {
+			if k.Stateful && p.Protocol != netstate.TCP {
+				continue
+			}
+			if k.Internal && isHostPort {
 				continue
 			}
 			k.VIP = d.Key.Addr
