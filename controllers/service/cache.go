@@ -108,7 +108,8 @@ func trimService(service *corev1.Service) {
 func trimServer(vs *v1alpha1.VirtualServer) {
 	kept := identity(&vs.ObjectMeta)
 	kept.Labels = pick(vs.Labels, v1alpha1.LabelService)
-	annotations := pick(vs.Annotations, annotationScheduler, v1alpha1.AnnotationDeclaredFields, internalclients.Annotation)
+	annotations := pick(vs.Annotations,
+		annotationScheduler, v1alpha1.AnnotationDeclaredFields, internalclients.Annotation, v1alpha1.AnnotationTrafficPolicy)
 	if len(annotations) > 0 {
 		kept.Annotations = annotations
 	}

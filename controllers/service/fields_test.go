@@ -16,7 +16,7 @@ import (
 func TestEveryAnnotationOfTheAPIIsKnown(t *testing.T) {
 	ofOtherKinds := []string{
 		v1alpha1.AnnotationStandby, v1alpha1.AnnotationChosenDirector, v1alpha1.AnnotationWeight, v1alpha1.AnnotationState,
-		v1alpha1.AnnotationDrainedServers, v1alpha1.AnnotationDeclaredFields,
+		v1alpha1.AnnotationDrainedServers, v1alpha1.AnnotationDeclaredFields, v1alpha1.AnnotationTrafficPolicy,
 		v1alpha1.AnnotationRemoval, v1alpha1.AnnotationAllowUninstall, v1alpha1.AnnotationUninstallHook,
 	}
 	for _, name := range fields.Constants(t, "../../api/v1alpha1", `Annotation\w+`) {
