@@ -26,6 +26,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/routetable"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
@@ -178,6 +179,7 @@ type fakeNode struct {
 	// linkUpdates delivers later states of the link.
 	linkUpdates chan netdev.Link
 	ipvs        bool
+	missing     []kmod.Missing
 	// slow is how long Facts takes.
 	slow  time.Duration
 	relay guard.Relay
@@ -231,6 +233,7 @@ func (n *fakeNode) Facts(context.Context) (kernel.Facts, error) {
 		n.mu.Lock()
 	}
 	facts := kernel.Facts{Release: "7.1", IPVS: n.ipvs, Addresses: n.link.Addresses, Gateways: []netip.Addr{netip.MustParseAddr("192.168.11.1")}}
+	facts.Missing = n.missing
 	if prepared, ok := n.fake.Node(); ok {
 		facts.Links = prepared.Links
 	}

@@ -30,6 +30,8 @@ var (
 	// ErrDirectorsUnknown means that a marked service must wait until the guard can distinguish
 	// other directors from clients.
 	ErrDirectorsUnknown = errors.New("the MAC addresses of the pool's directors are not known yet")
+	// ErrUnguarded means that the pool enables the guard, but the kernel cannot have one. See Worker.Block.
+	ErrUnguarded = errors.New("a VIP would expose the node's own ports")
 )
 
 // isWaiting reports whether err is an unmet precondition rather than a kernel error. Such a key is
@@ -46,6 +48,9 @@ type settings struct {
 	// limits is nil until the node's modules have been examined.
 	limits *limits
 }
+
+// unguarded reports whether the kernel must not have any VIP.
+func (s settings) unguarded() bool { return errors.Is(s.blocked, ErrUnguarded) }
 
 // unready returns the trait of the keys that Worker.AnyUnready counts.
 func (s settings) unready() trait {
@@ -88,22 +93,25 @@ type reconciler struct {
 
 // apply observes the keys of all jobs, and performs the operations that they need.
 func (r *reconciler) apply(ctx context.Context, jobs []*job) {
-	var unblocked []*job
+	var observed []*job
 	var keys []netstate.Key
 	for _, j := range jobs {
-		if j.blocked != nil {
+		if j.blocked != nil && !j.unguarded() {
 			j.planBlocked()
 		} else {
-			unblocked, keys = append(unblocked, j), append(keys, j.key)
+			observed, keys = append(observed, j), append(keys, j.key)
 		}
 	}
 	if len(keys) > 0 {
 		observations, errs := r.kernel.ObserveAll(ctx, keys)
-		for i, j := range unblocked {
-			if errs[i] != nil {
+		for i, j := range observed {
+			switch {
+			case errs[i] != nil:
 				j.entry.outcome = j.entry.outcome.notProgrammed(fmt.Errorf("reading the kernel state of %s: %w", j.key, errs[i]))
 				j.aborted = true
-			} else {
+			case j.unguarded():
+				j.planRemoval(observations[i].State)
+			default:
 				r.plan(ctx, j, observations[i])
 			}
 		}
@@ -121,6 +129,14 @@ func (j *job) planBlocked() {
 		return !present
 	})
 	j.setStages(have, want, netstate.Diff(have, want))
+}
+
+// planRemoval deletes what an earlier process, or this one before the guard was enabled, has left of the VIP. It
+// does not wait for the API server to confirm a plan.
+func (j *job) planRemoval(have netstate.State) {
+	j.entry.outcome = Outcome{}
+	j.progress.State = have.Clone()
+	j.stages = netstate.Stages(netstate.Diff(have, netstate.New()))
 }
 
 func (r *reconciler) plan(ctx context.Context, j *job, have netstate.Observation) {

@@ -236,7 +236,7 @@ func (s *Store) startJobs(keys []netstate.Key, with settings) []*job {
 			s.index.update(key, e)
 		}
 		j := &job{key: key, stored: e, entry: *e, settings: with}
-		if with.blocked != nil && e.phase == adopted {
+		if with.blocked != nil && !with.unguarded() && e.phase == adopted {
 			j.blocked, j.answers = nil, KernelAnswers{} // Observe only.
 		}
 		e.notify = false
@@ -267,8 +267,8 @@ func (s *Store) finishJob(j *job, outcome Outcome, reports []gossip.HealthReport
 	outcome.State = outcome.State.ShareMaps(e.desired.State)
 	e.outcome, e.reports = outcome, reports
 	// A reconcile that fails halfway has removed no destination without its replacement, so the kernel normally still
-	// forwards. A VIP that has worked therefore stays announceable, unless it was removed to enforce its source ranges.
-	e.ready = (e.ready || outcome.forwards) && !j.withheld.withdraws(outcome.State)
+	// forwards. A VIP that has worked therefore stays announceable, unless it was removed because the guard cannot protect it.
+	e.ready = (e.ready || outcome.forwards) && !j.withheld.withdraws(outcome.State) && !j.unguarded()
 	if e.phase == removed && outcome.Programmed {
 		delete(s.entries, j.key)
 		s.index.replace(j.key, e, summary{})

@@ -167,8 +167,12 @@ func (w *Worker) runJobs(ctx context.Context, jobs []*job, start time.Time) {
 func (w *Worker) finish(ctx context.Context, j *job, start time.Time) {
 	outcome, next := j.result()
 	if j.blocked != nil {
-		if err := j.progress.Err(); err != nil && ctx.Err() == nil {
-			w.log.Error("Failed to remove a VIP from the announcement interface", "vip", j.key, "error", err)
+		err := j.progress.Err()
+		if j.aborted {
+			err = j.entry.outcome.Err
+		}
+		if err != nil && ctx.Err() == nil {
+			w.log.Error("Failed to withdraw a VIP", "vip", j.key, "error", err)
 			w.queue.AddRateLimited(j.key)
 		}
 		w.record(j, outcome)
@@ -273,6 +277,7 @@ func (w *Worker) SetAnswers(answers KernelAnswers) {
 
 // Block stops changes to the kernel for the given reason; nil resumes them. A blocked worker still
 // observes adopted keys, removes VIPs from the announcement interface, and enforces sourceRanges.
+// If the reason is ErrUnguarded, it deletes each key that it reconciles from the kernel, and keeps its plan.
 func (w *Worker) Block(reason error) {
 	w.mu.Lock()
 	resumed := reason == nil && w.settings.blocked != nil

@@ -4,6 +4,7 @@ package modules
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"os"
@@ -136,7 +137,7 @@ func TestWithoutNFTablesOnlyUnrestrictedServicesAreForwarded(t *testing.T) {
 	unblock := block(t, "nf_tables")
 	l := newLab(t)
 	d := l.director("192.0.2.2").prepare()
-	d.wantReported("nf_tables", "sourceRanges")
+	d.wantReported("nf_tables", "serves no VIP")
 	d.mustProgram(base + web)
 	l.wantWeb(true, true)
 
@@ -167,6 +168,34 @@ func TestWithoutNFTablesOnlyUnrestrictedServicesAreForwarded(t *testing.T) {
 	if !d.worker.Store.MayAnnounce(key) {
 		t.Error("the VIP may not be announced after the module was loaded")
 	}
+}
+
+func TestAnUnguardedVIPIsRemoved(t *testing.T) {
+	unblock := block(t, "nf_tables")
+	l := newLab(t)
+	d := l.director("192.0.2.2").prepare()
+	d.ns.ServeTCP(":22", "node")
+	d.mustProgram(base + web)
+	if _, err := l.client.Request("tcp", admitted, vip+":22"); err != nil {
+		t.Fatalf("the node's port is not exposed to begin with: %v", err)
+	}
+
+	d.worker.Block(programmer.ErrUnguarded)
+	d.worker.EnqueueAll()
+	eventually(t, "removing the VIP", func() error {
+		keys, err := d.kernel.Keys(t.Context())
+		if err == nil && (len(keys) > 0 || d.worker.Store.MayAnnounce(key)) {
+			err = fmt.Errorf("the kernel has %v, or the VIP may be announced", keys)
+		}
+		return err
+	})
+	if err := l.client.RefusedTo("tcp", admitted, vip+":22"); err != nil {
+		t.Errorf("the node's port: %v", err)
+	}
+
+	unblock()
+	d.prepare().awaitProgrammed()
+	l.wantWeb(true, true)
 }
 
 func TestADirectorReportsAMissingDummyModule(t *testing.T) {

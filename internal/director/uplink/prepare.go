@@ -208,8 +208,8 @@ func (p *Preparer) prepare(ctx context.Context, pool state.Pool) (kernel.Facts, 
 		return kernel.Facts{}, fmt.Errorf("listing the VIPs in the kernel: %w", err)
 	}
 	p.cfg.Plans.Adopt(keys)
-	if p.cfg.NeedsMarks(facts) && !pool.Guard {
-		return facts, ErrNeedsGuard
+	if err := checkGuard(facts, pool.Guard, p.cfg.NeedsMarks(facts)); err != nil {
+		return facts, err
 	}
 	// Without a checkpoint, only facts.Links shows what the previous process prepared.
 	links := p.desiredLinks(slices.Concat(p.serverLinks, facts.Links))
@@ -237,6 +237,19 @@ func (p *Preparer) prepare(ctx context.Context, pool state.Pool) (kernel.Facts, 
 		p.env.Log.Info("Changed the IPVS sloppy mode", "tcp", sloppy.TCP, "sctp", sloppy.SCTP)
 	}
 	return facts, nil
+}
+
+// checkGuard returns an error if the node needs the guard, but cannot or may not have it.
+func checkGuard(facts kernel.Facts, enabled, needsMarks bool) error {
+	i := slices.IndexFunc(facts.Missing, func(m kmod.Missing) bool { return m.Name == programmer.GuardModule })
+	switch {
+	case enabled && i >= 0:
+		return fmt.Errorf("%w: %w", programmer.ErrUnguarded, facts.Missing[i])
+	case !enabled && needsMarks:
+		return ErrNeedsGuard
+	default:
+		return nil
+	}
 }
 
 // Record publishes the result of an attempt, and blocks or unblocks the worker accordingly. Zero
@@ -277,7 +290,8 @@ func samePlanInputs(a, b kernel.Facts) bool {
 // transient reports whether err may be a glitch on a node that forwards. A single lost netlink
 // reply must not move all VIPs.
 func transient(err error, host state.Host) bool {
-	permanent := errors.Is(err, ipvs.ErrNoIPVS) || errors.Is(err, netdev.ErrNoLink) || errors.Is(err, ErrNeedsGuard)
+	permanent := errors.Is(err, ipvs.ErrNoIPVS) || errors.Is(err, netdev.ErrNoLink) ||
+		errors.Is(err, ErrNeedsGuard) || errors.Is(err, programmer.ErrUnguarded)
 	return err != nil && !permanent && host.Err == nil
 }
 

@@ -73,8 +73,7 @@ func probes() []probe {
 	inet := nftables.TableFamilyINet
 	return []probe{
 		{
-			ModuleNFTables, "", "the guard: VirtualServers that need sourceRanges or firewall marks are not forwarded, " +
-				"the node's own ports are reachable through the VIPs, connections are neither relayed nor synchronized, and " + LastHopImpact,
+			ModuleNFTables, "", "the guard: a director serves no VIP unless its pool has guard: Disabled, and " + LastHopImpact,
 			probeRule(inet, Counter()),
 		},
 		{ModuleConntrack, ModuleNFTables, "untracked forwarding: the node's NAT and firewall rules apply to packets for VIPs, " +
