@@ -111,7 +111,7 @@ func (a *Alive) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.R
 			superseded, left := superseded(director, holders, a.Now())
 			silent, remaining := silent(director.Name, a.Director.DeadSince(director.Name), holders, a.Now())
 			result.RequeueAfter = sooner(result.RequeueAfter, sooner(left, remaining))
-			reason, message = cluster.notAlive(director.Name, superseded, silent)
+			reason, message = cluster.notAlive(director, superseded, silent)
 		}
 		if err := a.write(ctx, director, reason, message); err != nil {
 			return reconcile.Result{}, err
@@ -160,15 +160,19 @@ func sooner(a, b time.Duration) time.Duration {
 	return min(a, b)
 }
 
-// notAlive returns why a node's director is not alive, or empty strings if it is.
-func (v clusterState) notAlive(name string, superseded, silent bool) (reason, message string) {
-	node := v.node(name)
+// notAlive returns why a director is not alive, or empty strings if it is.
+func (v clusterState) notAlive(director *v1alpha1.Director, superseded, silent bool) (reason, message string) {
+	node, podReady := v.node(director.Name), v.podReady(director.Name)
+	isDown := func(p v1alpha1.BGPPeerStatus) bool { return p.State != v1alpha1.BGPEstablished }
 	switch {
 	case node == nil:
 		return v1alpha1.ReasonNodeNotReady, "the Node does not exist"
 	case !nodeReady(node):
 		return v1alpha1.ReasonNodeNotReady, "the node is not ready"
-	case !v.podReady(name):
+	case !podReady && slices.ContainsFunc(director.Status.BGPPeers, isDown):
+		return v1alpha1.ReasonPodNotReady, "the node has no ready director pod; a new one may be waiting for a BGP session, " +
+			"see the condition RoutesAdvertised"
+	case !podReady:
 		return v1alpha1.ReasonPodNotReady, "the node has no ready director pod"
 	case superseded:
 		return v1alpha1.ReasonSuperseded, "another director has taken over, but this one still reports that it is active; " +

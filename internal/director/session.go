@@ -41,6 +41,7 @@ type session struct {
 	candidacy   *candidacy
 	vips        *advertise.Table
 	bgpRoutes   *bgproutes.Advertiser
+	readiness   readiness
 	preparer    *uplink.Preparer
 	relay       *handoff.Relay
 	connSync    *handoff.ConnSync
@@ -129,14 +130,17 @@ func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 	for {
 		s.updateFaults()
 		result, changed := s.candidacy.evaluate()
+		changed = s.readiness.update(result.waiting, s.awaitedSessions()) || changed
 		s.gossip.Publish(s.Plans.Hosts.Exchange(s.gossip.View()))
 		servers := s.servers.Sync()
 		s.metrics.cutOff.Set(float64(len(servers.VIPs)))
 		own := election.Candidacy{Candidate: result.waiting == Waiting{}, Cold: s.connSync.Status().Cold}
+		// An active director is ready, so one that waits for sessions leaves the VIPs to the others if it can.
+		lacksSession := s.bgpRoutes.Status().LacksSession || len(s.readiness.awaited()) > 0
 		s.elections.SetCandidacy(own, roles.Impairments{
 			Firewalled:   len(s.firewall.Dropped()) > 0,
 			Unrouted:     s.bgpRoutes.Status().Unrouted(),
-			LacksSession: s.bgpRoutes.Status().LacksSession,
+			LacksSession: lacksSession,
 			Rejected:     result.rejected,
 			Servers:      servers,
 		})

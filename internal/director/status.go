@@ -121,6 +121,9 @@ func (s *session) describeRoles(view *state.View, status *conditions.DirectorOut
 			status.Groups = append(status.Groups, v1alpha1.GroupStatus{Group: int32(number), Epoch: g.Decision.Epoch, Since: report.Time(g.Since)})
 		}
 	}
+	if len(status.Groups) == 0 && status.Routing != nil {
+		status.Routing.Awaited = s.readiness.awaited()
+	}
 	status.Answering = s.answering(view, len(status.Groups) > 0)
 	status.Takeover = conditions.Takeover(s.elections.Outlook.Current())
 	status.TotalGroups = int32(max(len(view.Groups), 1))
@@ -215,32 +218,6 @@ func (d *Director) Dropped(vip netip.Addr) map[netstate.ServiceKey]selfcheck.Dro
 
 // Alive returns an error if the kernel worker is stuck. It does not depend on the API server.
 func (d *Director) Alive() error { return d.Plans.Worker.Alive() }
-
-// Ready returns an error unless the director is active, is a candidate, waits only for a peer, or
-// belongs to no pool.
-func (d *Director) Ready() error {
-	s := d.current()
-	switch pool := d.PoolName(); {
-	case pool == "" && d.MembershipKnown():
-		return nil
-	case pool == "":
-		return errors.New("it is not known yet which DirectorPool selects the node")
-	case s == nil:
-		return state.ErrPending
-	}
-	view := s.env.View()
-	active := slices.ContainsFunc(view.Groups, func(g *state.Group) bool { return g.Leader })
-	// Readiness must not depend on BGP sessions, although that could pace a rolling update. Directors of all versions
-	// take a pod that is not ready for a dead director. See docs/dev/design-bgp.md.
-	switch waiting := s.candidacy.result().waiting; {
-	case view.Host.Err != nil:
-		return view.Host.Err
-	case active, waiting.For == WaitingForNothing, waiting.For == WaitingForPeer, waiting.For == WaitingForPeerGuard:
-		return nil
-	default:
-		return errors.New(waiting.Message)
-	}
-}
 
 // Starting reports whether the director is not a candidate because it has yet to read or program its VIPs.
 func (d *Director) Starting() bool {

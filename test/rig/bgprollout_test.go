@@ -16,10 +16,12 @@ import (
 
 	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/hack/load"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 	"github.com/lvs-operator/lvs-operator/hack/rig/objects"
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
@@ -181,9 +183,59 @@ func TestBGPSessionChanges(t *testing.T) {
 	}
 }
 
-// After one error, BIRD delays each later session of that director, however the previous one ended.
-func TestBGPRolloutByTheGuide(t *testing.T) {
+// TestBGPRolloutWaitsForTheRouter replaces the directors of the last release. The router readmits each one
+// 30 s after it has stopped.
+func TestBGPRolloutWaitsForTheRouter(t *testing.T) {
 	rigtest.Long(t)
+	previous := rigtest.Previous(t, "director")
+	s := newBGPSite(t, 0)
+	for range 2 {
+		node := s.AddDirectorNode(t)
+		node.Director.Program = previous
+		node.Director.Start(t)
+	}
+	rigtest.StartBIRD(t, network.Router, birdWithDefaults(t))
+	s.serveHosts(t)
+	s.awaitBFD(t)
+	prioritizeRouter(t)
+	rigtest.Sh(t, network.Router, "nft 'table inet slow { set held { type ipv4_addr; flags timeout; }; "+
+		"chain input { type filter hook input priority 0; ip saddr @held tcp dport 179 tcp flags syn reject with tcp reset; }; }'")
+
+	active, standby := s.roles(t)
+	stop := rigtest.Traffic(t, network.Far, load.Options{Address: rigtest.HTTP(singleVIP), Rate: 4})
+	keepsRoutes(t, func() {
+		for _, node := range []*rigtest.Node{active, standby} {
+			node.Director.Stop(t)
+			rigtest.Sh(t, network.Router, "nft 'add element inet slow held { "+node.IP()+" timeout 30s }'")
+			node.Director.Program = ""
+			node.Director.Start(t)
+			awaitReadyAfterSession(t, node)
+			time.Sleep(10 * time.Second) // The DaemonSet's minReadySeconds.
+		}
+	})
+	wantNoFailures(t, stop())
+	s.awaitSpread(t, spreadVIP)
+}
+
+// awaitReadyAfterSession waits until a director is ready, and checks that its status has explained the delay.
+func awaitReadyAfterSession(t *testing.T, node *rigtest.Node) {
+	t.Helper()
+	explained := false
+	rigtest.Eventually(t, 3*time.Minute, func() error {
+		c := meta.FindStatusCondition(node.DirectorStatus(t).Conditions, v1alpha1.ConditionRoutesAdvertised)
+		explained = explained || c != nil && strings.Contains(c.Message, "the pod is not ready until it has a BGP session with router")
+		return node.Director.Ready(t.Context())
+	})
+	if !explained {
+		t.Errorf("%s became ready without reporting that it waits for its session", node)
+	}
+}
+
+// The pods of the last release do not wait for their sessions. After one error, BIRD delays each later session of
+// that director, however the previous one ended.
+func TestBGPRollbackByTheGuide(t *testing.T) {
+	rigtest.Long(t)
+	previous := rigtest.Previous(t, "director")
 	s := newBGPSite(t, 2)
 	rigtest.StartBIRD(t, network.Router, birdWithDefaults(t))
 	s.serveHosts(t)
@@ -195,6 +247,9 @@ func TestBGPRolloutByTheGuide(t *testing.T) {
 	awaitOutput(t, 2*time.Minute, network.Router, rigtest.BIRDScript(network.Router, "show protocols lb1"), "Established", true)
 	s.awaitBFD(t)
 
+	for _, node := range s.Directors {
+		node.Director.Program = previous
+	}
 	keepsRoutes(t, func() {
 		s.replaceByTheGuide(t, first, func() {
 			awaitOutput(t, 0, network.Router, rigtest.BIRDScript(network.Router, "show protocols all lb1"), "Error wait", true)
@@ -211,7 +266,7 @@ func (s bgpSite) replaceByTheGuide(t *testing.T, node *rigtest.Node, stopped fun
 	defer commands.Wait()
 	commands.Go(func() {
 		t.Run(node.Name, func(t *testing.T) {
-			rigtest.FollowGuide(t, network.BinDir+"/bgp.md", "replace", "PEER=router NODE="+node.Name)
+			rigtest.FollowGuide(t, rigtest.UpgradeGuide, "replace", "PEER=router NODE="+node.Name)
 		})
 	})
 	rigtest.Eventually(t, 2*time.Minute, func() error {

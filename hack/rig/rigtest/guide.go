@@ -18,6 +18,9 @@ import (
 // bgpGuide is docs/guides/bgp.md in the guest.
 const bgpGuide = network.BinDir + "/bgp.md"
 
+// UpgradeGuide is docs/upgrade.md in the guest.
+const UpgradeGuide = network.BinDir + "/upgrade.md"
+
 // SizingGuide is docs/guides/sizing.md in the guest.
 const SizingGuide = network.BinDir + "/sizing.md"
 

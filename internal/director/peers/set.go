@@ -18,6 +18,8 @@ type Set struct {
 	// that has not been read yet.
 	List  []Peer
 	Known bool
+	// Reported is true if List comes from the API server. Otherwise it has only the fields of Peer.Durable.
+	Reported bool
 	// Restored is the list from the checkpoint, or nil without one. Gossip uses it until List is known.
 	Restored []Peer
 	// Rank is this director's own rank.
@@ -71,11 +73,12 @@ func (s Set) NodeByMAC(mac ethernet.MAC) string {
 }
 
 // Electorate returns the peers that could take over. These are the live peers, and those that
-// report themselves as candidates by gossip, which the API server may not know.
+// report themselves as candidates by gossip, which the API server may not know. A running peer that defers to
+// a lone director counts too, because its pod may stay unready for as long as a BGP session is missing.
 func (s Set) Electorate() []Peer {
 	return slices.DeleteFunc(slices.Clone(s.List), func(p Peer) bool {
 		m, _ := s.Gossip.Member(p.Node)
-		return !p.Live && (!m.Liveness.Running() || m.Relayed || !m.State.Candidate)
+		return !p.Live && (!m.Liveness.Running() || m.Relayed || !m.State.Candidate && !p.Deferring)
 	})
 }
 
@@ -177,7 +180,7 @@ func (r *Registry) SetList(own Rank, list []Peer) (changed, recovered bool) {
 	recovered = slices.ContainsFunc(list, func(p Peer) bool { return !p.Impaired && r.set.ByNode(p.Node).Impaired })
 	r.set.Rank = own
 	r.set.List = list
-	r.set.Known = true
+	r.set.Known, r.set.Reported = true, true
 	return changed, recovered
 }
 
@@ -200,7 +203,7 @@ func (r *Registry) Forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.set.List = nil
-	r.set.Known = false
+	r.set.Known, r.set.Reported = false, false
 	r.set.Restored = nil
 }
 

@@ -5,6 +5,9 @@ import (
 	"slices"
 	"testing"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
@@ -66,6 +69,16 @@ func TestElectorateTrustsOnlyDirectGossip(t *testing.T) {
 		{Node: "direct", Liveness: alive, State: candidate}, {Node: "relayed", Liveness: alive, Relayed: true, State: candidate},
 	}
 	if got := set.Electorate(); len(got) != 1 || got[0].Node != "direct" {
+		t.Errorf("Electorate = %+v", got)
+	}
+}
+
+func TestElectorateIncludesARunningPeerThatDefersToALoneDirector(t *testing.T) {
+	director := &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: "running"}}
+	director.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionCandidate, Reason: v1alpha1.ReasonPeerKernelAnswers}}
+	set := Set{List: []Peer{FromDirector(director), {Node: "silent", Deferring: true}, {Node: "starting"}}}
+	set.Gossip.Members = []gossip.Member{{Node: "running", Liveness: alive}, {Node: "starting", Liveness: alive}}
+	if got := set.Electorate(); len(got) != 1 || got[0].Node != "running" {
 		t.Errorf("Electorate = %+v", got)
 	}
 }
