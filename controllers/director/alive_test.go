@@ -2,6 +2,7 @@ package director
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -247,6 +248,18 @@ func TestNewTermRewritesAliveDespiteStaleCache(t *testing.T) {
 		}
 		if !meta.IsStatusConditionTrue(own.Status.Conditions, v1alpha1.ConditionAlive) {
 			t.Errorf("in term %d conditions = %+v, want that lb-1 is alive", term, own.Status.Conditions)
+		}
+	}
+}
+
+func TestAliveRefersToAMissingBGPSession(t *testing.T) {
+	cluster := clusterState{nodes: []corev1.Node{*makeNode("lb-2", nil)}}
+	for state, want := range map[string]bool{v1alpha1.BGPConnecting: true, v1alpha1.BGPEstablished: false} {
+		director := makeDirector("lb-2", "one", "Ready")
+		director.Status.BGPPeers = []v1alpha1.BGPPeerStatus{{Name: "router", State: state}}
+		reason, message := cluster.notAlive(director, false, false)
+		if reason != v1alpha1.ReasonPodNotReady || strings.Contains(message, v1alpha1.ConditionRoutesAdvertised) != want {
+			t.Errorf("with a session that is %s: %s: %s", state, reason, message)
 		}
 	}
 }

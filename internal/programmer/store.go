@@ -268,7 +268,8 @@ func (s *Store) finishJob(j *job, outcome Outcome, reports []gossip.HealthReport
 	e.outcome, e.reports = outcome, reports
 	// A reconcile that fails halfway has removed no destination without its replacement, so the kernel normally still
 	// forwards. A VIP that has worked therefore stays announceable, unless it was removed because the guard cannot protect it.
-	e.ready = (e.ready || outcome.forwards) && !j.withheld.withdraws(outcome.State) && !j.unguarded()
+	unprotected := j.withheld.withdraws(outcome.State) || j.unguarded()
+	e.ready = (e.ready || outcome.forwards) && !unprotected
 	if e.phase == removed && outcome.Programmed {
 		delete(s.entries, j.key)
 		s.index.replace(j.key, e, summary{})

@@ -78,7 +78,9 @@ func (s Set) NodeByMAC(mac ethernet.MAC) string {
 func (s Set) Electorate() []Peer {
 	return slices.DeleteFunc(slices.Clone(s.List), func(p Peer) bool {
 		m, _ := s.Gossip.Member(p.Node)
-		return !p.Live && (!m.Liveness.Running() || m.Relayed || !m.State.Candidate && !p.Deferring)
+		direct, willing := m.Liveness.Running() && !m.Relayed, m.State.Candidate || p.Deferring
+		gossiped := direct && willing
+		return !p.Live && !gossiped
 	})
 }
 

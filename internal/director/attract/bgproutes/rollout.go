@@ -19,7 +19,8 @@ func Awaited(settings *bgp.Settings, own *Status, others peers.Set) (names []str
 		return nil
 	}
 	// A list from the checkpoint has no sessions, and shows only whether the director is alone.
-	unknown := !others.Known || !others.Reported && len(others.List) > 0
+	alone := others.Known && len(others.List) == 0
+	unknown := !others.Reported && !alone
 	routers, advertised := routersOf(others.List)
 	for _, peer := range settings.Peers {
 		address := cmp.Or(own.addressOf(peer.Name), peer.Address)
@@ -30,7 +31,8 @@ func Awaited(settings *bgp.Settings, own *Status, others peers.Set) (names []str
 		if families, shared := routers[address]; shared {
 			needed = families != 0
 		}
-		if !connected && (unknown || needed) {
+		needed = needed || unknown
+		if needed && !connected {
 			names = append(names, peer.Name)
 		}
 	}
