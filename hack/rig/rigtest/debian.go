@@ -39,6 +39,7 @@ func guestFiles(ctx context.Context) (map[string]string, error) {
 	}
 	files := map[string]string{filepath.Base(MonitoringDir): filepath.Join(tools.Root, "charts/lvs-operator/monitoring")}
 	files[filepath.Base(bgpGuide)] = filepath.Join(tools.Root, "docs/guides/bgp.md")
+	files[filepath.Base(UpgradeGuide)] = filepath.Join(tools.Root, "docs/upgrade.md")
 	files[filepath.Base(SizingGuide)] = filepath.Join(tools.Root, "docs/guides/sizing.md")
 	files[filepath.Base(FloatingGuide)] = filepath.Join(tools.Root, "docs/guides/floating.md")
 	files["install.md"] = filepath.Join(tools.Root, "docs/guides/install.md")
