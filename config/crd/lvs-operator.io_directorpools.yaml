@@ -356,8 +356,8 @@ spec:
                         services determines which Services of type LoadBalancer get addresses from this entry.
                         Automatic: any Service; the first matching entry with a free address is used. OnRequest: only
                         Services that request the entry or one of its addresses. Never, the default: none. Addresses
-                        that end in 0 or 255 are assigned only on request. An address that is also in an Automatic
-                        entry is assigned automatically.
+                        that end in 0 or 255 are assigned only on request. An OnRequest range also reserves its
+                        addresses against larger entries, unless its entry has all of their addresses of that family.
                       enum:
                       - Automatic
                       - OnRequest

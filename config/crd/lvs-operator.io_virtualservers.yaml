@@ -680,7 +680,8 @@ spec:
                       default: 1s
                       description: |-
                         timeout is the time after which a probe fails (keepalived: connect_timeout). Defaults to 1s.
-                        The valid range is 10ms to 5m.
+                        The valid range is 10ms to 5m. A UDP check with an optional reply waits at least 4s, unless its
+                        onUnreachable is Ignore.
                       maxLength: 32
                       pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                       type: string
@@ -715,8 +716,9 @@ spec:
                     type:
                       default: TCP
                       description: |-
-                        type is the kind of probe. TCP, the default, opens and closes a connection (keepalived:
-                        TCP_CHECK). HTTP requests a page (HTTP_GET, or SSL_GET with tls). GRPC calls the gRPC health
+                        type is the kind of probe. TCP, the default, passes if the server answers a SYN (keepalived:
+                        TCP_CHECK). Without tls, it resets the connection before the server's program can accept it.
+                        HTTP requests a page (HTTP_GET, or SSL_GET with tls). GRPC calls the gRPC health
                         service. SMTP greets a mail server (SMTP_CHECK). DNS queries a name server (DNS_CHECK). UDP
                         sends a datagram (UDP_CHECK). ICMP sends an echo request (PING_CHECK). APIServer requests /readyz from
                         this cluster's API server on a selected node, if the DirectorPool allows that. VIP is like TCP with
@@ -740,9 +742,9 @@ spec:
                         onUnreachable:
                           description: |-
                             onUnreachable determines the result of a probe with an optional reply if the host does not answer ARP or
-                            NDP, or a router reports it as unreachable. With Ignore, the default, that counts as silence. With Fail,
-                            the probe fails (keepalived: UDP_CHECK without require_reply). Fail needs a timeout of at least 4s, or
-                            a dead host can pass.
+                            NDP, or a router reports it as unreachable. With Fail, the default, the probe fails (keepalived: UDP_CHECK
+                            without require_reply), and a timeout below 4s counts as 4s, because ARP and NDP take 3s to fail.
+                            With Ignore, that counts as silence, so a dead host passes.
                           enum:
                           - Ignore
                           - Fail
@@ -759,8 +761,7 @@ spec:
                           default: Required
                           description: |-
                             reply determines whether the server must reply. With Required, the default, it must reply
-                            within the timeout. With Optional, silence also passes, so a silent probe takes the full timeout,
-                            and a dead host passes unless onUnreachable is Fail.
+                            within the timeout. With Optional, silence also passes, so a silent probe takes the full timeout.
                           enum:
                           - Required
                           - Optional
@@ -914,8 +915,10 @@ spec:
                 description: |-
                   onNodeFailure replaces onFailure for a real server with the forwarding method Node whose node stops
                   answering the directors, which they notice within 2s. With Remove, clients get a reset and can
-                  reconnect. With Quiesce, clients wait for the node or for their own timeouts. Defaults to
-                  onFailure. The scheduler mh always uses Quiesce for TCP.
+                  reconnect. With Quiesce, clients wait for the node or for their own timeouts. By default,
+                  such a node gets no new connections, and keeps its open ones for 30s, or for longer if onFailure is
+                  Quiesce. With health checks, UDP or a floating address, and where clients would not leave a server at
+                  weight 0, it defaults to onFailure. The scheduler mh always uses Quiesce for TCP.
                 enum:
                 - Remove
                 - Quiesce
