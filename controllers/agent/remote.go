@@ -140,7 +140,7 @@ func readRemote(ctx context.Context, cache client.Reader, vs *v1alpha1.VirtualSe
 	for i := range found.Items {
 		summary := found.Items[i].Annotations
 		addresses := summary[readyElsewhere]
-		if vs.Spec.Drain != nil && vs.Spec.Drain.UDPFlows == v1alpha1.UDPFlowsKeep {
+		if parsed.KeepsUDPFlows(&vs.Spec) {
 			addresses += " " + summary[terminatingElsewhere]
 		}
 		endpoints := netstate.Endpoints{Ports: udpPorts(&found.Items[i])}

@@ -48,12 +48,12 @@ func TestRemoteEndpoints(t *testing.T) {
 	}{
 		"an unrelated Service": {want: "map[]"},
 		"a local pod": {
-			hop: netstate.LastHop{Delivered: map[netstate.ServiceKey]netstate.Present{port: {}}}, want: "map[192.0.2.1:[{[10.244.2.1] [5353]}]]",
+			hop: netstate.LastHop{Delivered: map[netstate.ServiceKey]netstate.Present{port: {}}}, want: "map[192.0.2.1:[{[10.244.2.1 10.244.2.2] [5353]}]]",
 		},
-		"a drained pod":     {diverted: []netstate.ServiceKey{port}, drained: ready, want: "map[192.0.2.1:[{[] [5353]}]]"},
+		"a drained pod":     {diverted: []netstate.ServiceKey{port}, drained: ready, want: "map[192.0.2.1:[{[10.244.2.2] [5353]}]]"},
 		"an uninstallation": {diverted: []netstate.ServiceKey{port}, pool: "removed", want: "map[]"},
-		"diverted sessions": {
-			setting: v1alpha1.UDPFlowsKeep, diverted: []netstate.ServiceKey{port}, want: "map[192.0.2.1:[{[10.244.2.1 10.244.2.2] [5353]}]]",
+		"flows that must move": {
+			setting: v1alpha1.UDPFlowsMove, diverted: []netstate.ServiceKey{port}, want: "map[192.0.2.1:[{[10.244.2.1] [5353]}]]",
 		},
 	} {
 		in := &inputs{}

@@ -359,7 +359,8 @@ func TestNodeAppliesHealthChecks(t *testing.T) {
 	first, second := "10.244.1.5", "10.244.1.6"
 	a, b := on("node-1", makePod("a", first), withWeight("2")), on("node-1", makePod("b", second))
 	type statuses map[string]health.Status
-	strict := func(spec *v1alpha1.VirtualServerSpec) { spec.WhenAllFail = v1alpha1.WhenAllFailStop }
+	overrule := func(spec *v1alpha1.VirtualServerSpec) { spec.WhenAllFail = v1alpha1.WhenAllFailOverrule }
+	maglev := func(spec *v1alpha1.VirtualServerSpec) { spec.Scheduler = v1alpha1.SchedulerMaglevHashing }
 	quiesce := func(spec *v1alpha1.VirtualServerSpec) { spec.OnFailure = v1alpha1.OnFailureQuiesce }
 	early := func(spec *v1alpha1.VirtualServerSpec) {
 		spec.HealthChecks[0].InitialState = v1alpha1.InitialStateUp
@@ -373,12 +374,13 @@ func TestNodeAppliesHealthChecks(t *testing.T) {
 	}{
 		"both are up":                 {pods: []Pod{a, b}, statuses: statuses{first: health.Up, second: health.Up}, want: map[string]uint32{first: 2, second: 1}},
 		"one is down":                 {pods: []Pod{a, b}, statuses: statuses{first: health.Down, second: health.Up}, want: map[string]uint32{second: 1}, ends: []string{first}},
+		"one is down with mh":         {pods: []Pod{a, b}, change: maglev, statuses: statuses{first: health.Down, second: health.Up}, want: map[string]uint32{second: 1}, ends: []string{first}},
 		"Quiesce keeps connections":   {pods: []Pod{a, b}, change: quiesce, statuses: statuses{first: health.Down, second: health.Up}, want: map[string]uint32{second: 1}},
 		"one is not checked yet":      {pods: []Pod{a, b}, statuses: statuses{first: health.Up}, want: map[string]uint32{first: 2}},
 		"initialState Up":             {pods: []Pod{a, b}, change: early, statuses: statuses{first: health.Up}, want: map[string]uint32{first: 2, second: 1}},
 		"none is checked yet":         {pods: []Pod{a, b}, want: map[string]uint32{first: 2, second: 1}},
-		"both are down":               {pods: []Pod{a, b}, change: strict, statuses: statuses{first: health.Down, second: health.Down}, want: map[string]uint32{first: 1, second: 1}, ends: []string{first, second}},
-		"both are down and overruled": {pods: []Pod{a, b}, statuses: statuses{first: health.Down, second: health.Down}, want: map[string]uint32{first: 1, second: 1}},
+		"both are down":               {pods: []Pod{a, b}, statuses: statuses{first: health.Down, second: health.Down}, want: map[string]uint32{first: 1, second: 1}, ends: []string{first, second}},
+		"both are down and overruled": {pods: []Pod{a, b}, change: overrule, statuses: statuses{first: health.Down, second: health.Down}, want: map[string]uint32{first: 1, second: 1}},
 		"a terminating pod is not checked": {
 			pods: []Pod{on("node-1", a, terminating), b}, statuses: statuses{first: health.Down, second: health.Down},
 			want: map[string]uint32{first: 1}, ends: []string{second},

@@ -145,3 +145,22 @@ func TestUDPFlowsOfTerminatingPod(t *testing.T) {
 		}
 	}
 }
+
+func TestUDPFlowsStayWithATerminatingServicePod(t *testing.T) {
+	for _, scheduler := range []v1alpha1.Scheduler{v1alpha1.SchedulerWeightedRoundRobin, v1alpha1.SchedulerMaglevHashing} {
+		s := loadBalancerSnapshot(80, on("node-1", makePod("old", "10.244.1.5"), terminating), on("node-2", makePod("new", "10.244.2.5")))
+		s.VirtualServers[0].Spec.Scheduler = scheduler
+		s.VirtualServers[0].Spec.Ports[0].Protocol = v1alpha1.ProtocolUDP
+		for _, e := range s.Endpoints[webService] {
+			e.Ports[0].Protocol = netstate.UDP
+		}
+		if weight, kept := programmed(t, s)["240.168.11.31:80"]; !kept || weight != 0 {
+			t.Errorf("%s: directors keep the node: %t, with the weight %d; want true and 0", scheduler, kept, weight)
+		}
+		key := testWeb
+		key.Protocol = netstate.UDP
+		if finishing := ForNode(s, AgentView{}).Services[key].Finishing; len(finishing) != 1 {
+			t.Errorf("%s: the agent lets %v finish, want the old pod", scheduler, finishing)
+		}
+	}
+}

@@ -31,7 +31,7 @@ func healthChecks(t *testing.T, s *suite) {
 	s.runScenarios(t, []scenario{
 		{"writes follow the primary of a database", followsPrimary, quick},
 		{"a check script in a pod sets weights and removes servers", runsCheckScript, long},
-		{"a broken check removes routed pods only with whenAllFail Stop", overrulesChecks, long},
+		{"a broken check removes routed pods unless whenAllFail is Overrule", overrulesChecks, long},
 	})
 }
 
@@ -121,10 +121,9 @@ func overrulesChecks(t *testing.T, s *suite) {
 			t.Fatal(err)
 		}
 	}
-	add("/spec/whenAllFail", `"Stop"`)
 	add("/spec/healthChecks/0/http", `{"statuses": [204]}`)
 	s.awaitShares(t, httpAddress(vip), nil)
-	add("/spec/whenAllFail", "null")
+	add("/spec/whenAllFail", `"Overrule"`)
 	t.Log(s.awaitCondition(t, name, v1alpha1.ConditionReady, v1alpha1.ReasonChecksOverruled))
 	s.awaitShares(t, httpAddress(vip), map[string]int{pods.Items[0].Name: 12})
 }

@@ -12,7 +12,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -237,11 +236,6 @@ func scalesPods(t *testing.T, s *suite) {
 // cutsPodsPower powers off the worker. Its pods stop answering while the API still reports them
 // Ready.
 func cutsPodsPower(t *testing.T, s *suite) {
-	// All pods are on that node. By default they would stay in IPVS until the API reports them not
-	// Ready.
-	if err := s.api.Patch(t.Context(), s.virtualServer(t, "pods"), client.RawPatch(types.MergePatchType, []byte(`{"spec":{"whenAllFail":"Stop"}}`))); err != nil {
-		t.Fatal(err)
-	}
 	began := time.Now()
 	if err := s.lab.Kill(t.Context(), worker); err != nil {
 		t.Fatal(err)

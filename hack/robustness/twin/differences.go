@@ -26,7 +26,6 @@ var Differences = []Difference{
 	{Case: "load distribution", Ground: Benefit},
 	{Case: "the announcing node changes", Ground: Benefit},
 	{Case: "clients on a node with ready pods", Ground: Benefit},
-	{Case: "UDP flows of a terminating pod", Ground: Default, Permits: leavesTerminatingPod},
 	{Case: "idle TCP connections", Ground: Default},
 	{Case: "idle TCP connections after the client's FIN", Ground: Limit},
 	{Case: "datagrams above the pods' MTU", Ground: Default, Permits: exceedsPathMTU},
@@ -37,10 +36,6 @@ var Differences = []Difference{
 	{Case: "a pod's node loses its link for over 2 s", Ground: Default},
 	{Case: "a running pod that leaves the Service", Ground: Default},
 	{Case: "a manual endpoint with a pod's UID but another address", Ground: Default},
-}
-
-func leavesTerminatingPod(r Result) bool {
-	return r.Outcome == Moved && r.Pod == Terminating && !r.KeepsUDP
 }
 
 // Linux does not learn a path MTU for one of its own addresses, and br_netfilter forgets the size of IPv6 fragments.

@@ -63,8 +63,8 @@ type Result struct {
 
 // Setting describes a client and its Service, for Differences.
 type Setting struct {
-	// KeepsUDP means that the Service declares drain.udpFlows: Keep, and ModeProxy that it has the ipMode Proxy.
-	KeepsUDP, ModeProxy, IPv6 bool
+	// ModeProxy means that the Service has the ipMode Proxy.
+	ModeProxy, IPv6 bool
 	// InPod and OnDirector are false for a client behind a tunnel.
 	InPod, OnDirector bool
 }

@@ -17,8 +17,7 @@ func TestCompare(t *testing.T) {
 	}
 	otherClient := twin(Ready, Failed)
 	otherClient.Client = "node"
-	declared := ours(Terminating, Moved)
-	declared.KeepsUDP = true
+	oversized := Result{Client: "node", Traffic: LargeDatagrams, Pod: Ready, Outcome: Failed, Setting: Setting{ModeProxy: true, OnDirector: true}}
 	for name, tc := range map[string]struct {
 		results       []Result
 		worse, better int
@@ -30,8 +29,8 @@ func TestCompare(t *testing.T) {
 		"the twin only moves":           {[]Result{ours(Ready, Failed), twin(Ready, Moved)}, 1, 0},
 		"the twin's pod is deleted":     {[]Result{ours(Ready, Failed), twin(Deleted, Failed)}, 1, 1},
 		"the twin fails another client": {[]Result{ours(Ready, Failed), otherClient}, 1, 1},
-		"an intended move":              {[]Result{ours(Terminating, Moved)}, 0, 0},
-		"a move despite the setting":    {[]Result{declared}, 1, 0},
+		"an intended difference":        {[]Result{oversized}, 0, 0},
+		"a flow leaves its pod early":   {[]Result{ours(Terminating, Moved)}, 1, 0},
 	} {
 		if got := Compare(tc.results); len(got.Worse) != tc.worse || len(got.Better) != tc.better {
 			t.Errorf("%s: got %+v, want %d worse and %d better", name, got, tc.worse, tc.better)

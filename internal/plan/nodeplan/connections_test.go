@@ -47,9 +47,10 @@ func TestWhoseConnectionsAreReset(t *testing.T) {
 	}{
 		"a pod that is down":       {plan: planOf([]Pod{healthy, failing}), want: true},
 		"a terminating pod":        {plan: planOf([]Pod{healthy, leaving})},
-		"TCP with mh":              {plan: planOf([]Pod{healthy, failing}, mh)},
-		"UDP with mh":              {plan: planOf([]Pod{healthy, failing}, mh, udp), want: true},
-		"a range of UDP with mh":   {plan: planOf([]Pod{healthy, failing}, mh, udp, ports(80, 90))},
+		"TCP with mh":              {plan: planOf([]Pod{healthy, failing}, mh), want: true},
+		"unready, TCP with mh":     {plan: planOf([]Pod{healthy, unready}, mh)},
+		"unready, UDP with mh":     {plan: planOf([]Pod{healthy, unready}, mh, udp), want: true},
+		"unready, a range with mh": {plan: planOf([]Pod{healthy, unready}, mh, udp, ports(80, 90))},
 		"the last pod of the node": {plan: planOf([]Pod{failing}), want: true},
 	} {
 		if failed := onlyService(tc.plan).Failed; len(failed) > 0 != tc.want {

@@ -180,7 +180,7 @@ func (p *Plan) AddService(s Service, previous map[netstate.DestinationKey]time.T
 	backends := netstate.Backends{
 		Persistence: vs.Service.Persistence, PersistencePrefix: vs.PersistencePrefix(s.Key.Key.Addr),
 		Stateless: s.Stateless, Refused: s.Refused, Masqueraded: s.Masqueraded, Failed: s.failed(best), Node: vs.Selection.Nodes != nil,
-		Finishing: s.finishing(),
+		Finishing: s.finishing(), Closed: s.closed(best),
 	}
 	ejected := p.addEjectable(&s)
 	for _, pod := range s.Pods {
@@ -244,18 +244,34 @@ func (s *Service) finishing() (pods []netstate.Backend) {
 	return pods
 }
 
+// outlastsFailure reports whether directors keep a failed server at weight 0, with its open connections, whatever
+// onFailure says. They do so with Maglev hashing for TCP, to keep their tables equal. The key of a service with several
+// ports shows only the protocol of the first, so such a service may have TCP connections too.
+func (s *Service) outlastsFailure() bool {
+	return s.VirtualServer.Service.Ordered() && (s.Key.Protocol != netstate.UDP || len(s.Ports) > 0)
+}
+
+// closed reports whether the node must drop new connections instead of passing them to a pod that fails a check.
+// A client that was reset reconnects at once, possibly before the directors have noticed the failure. If they
+// then keep the node's connections, nothing would end the new one.
+func (s *Service) closed(best Rank) bool {
+	policy := &s.VirtualServer.Policy
+	if best < Idle || !s.outlastsFailure() || policy.Quiesce || policy.Overrule {
+		return false
+	}
+	return slices.ContainsFunc(s.Pods, func(pod Pod) bool { return pod.Health == health.Down })
+}
+
 // failed returns the sorted pods whose open connections must be reset.
 func (s *Service) failed(best Rank) []netip.Addr {
 	vs := s.VirtualServer
-	// With Quiesce, and with Maglev hashing for TCP, the directors keep a failed server at weight 0, with its open
-	// connections. The node must not reset what they preserve. The key of a service with several ports shows only the
-	// protocol of the first, so such a service may have TCP connections too.
-	if vs.Policy.Quiesce || vs.Service.Ordered() && (s.Key.Protocol != netstate.UDP || len(s.Ports) > 0) {
+	if vs.Policy.Quiesce {
 		return nil
 	}
 	var failed []netip.Addr
 	for _, pod := range s.Pods {
-		down := pod.Health == health.Down || pod.Unready && !pod.KeepsOpen
+		// A check can select a role, such as a database primary, so its failure ends connections with any scheduler.
+		down := pod.Health == health.Down || pod.Unready && !pod.KeepsOpen && !s.outlastsFailure()
 		// While the node has no better pod, directors may be overruling the failed checks.
 		overruled := vs.Policy.Overrule && !pod.Unready && best >= Idle
 		if down && !pod.Terminating && !overruled {

@@ -56,6 +56,28 @@ func TestAddService(t *testing.T) {
 	}
 }
 
+func TestMaglevResetsOnlyPodsThatFailACheck(t *testing.T) {
+	up, down, unready := Pod{Health: health.Up}, Pod{Health: health.Down}, Pod{Rank: Idle, Health: health.Up, Unready: true}
+	for name, tc := range map[string]struct {
+		service Service
+		want    string
+	}{
+		"beside a healthy pod": {service(parsed.Policy{}, down, up), "failed [10.0.0.1] closed false"},
+		"the only pod":         {service(parsed.Policy{}, down), "failed [10.0.0.1] closed true"},
+		"beside an unready":    {service(parsed.Policy{}, down, unready), "failed [10.0.0.1] closed true"},
+		"only unready":         {service(parsed.Policy{}, unready), "failed [] closed false"},
+		"Quiesce":              {service(parsed.Policy{Quiesce: true}, down), "failed [] closed false"},
+		"Overrule":             {service(parsed.Policy{Overrule: true}, down), "failed [] closed false"},
+	} {
+		tc.service.VirtualServer.Service.Scheduler = "mh"
+		p := New()
+		p.AddService(tc.service, nil, time.Time{})
+		if got := fmt.Sprintf("failed %v closed %t", p.Services[web].Failed, p.Services[web].Closed); got != tc.want {
+			t.Errorf("%s: got %s, want %s", name, got, tc.want)
+		}
+	}
+}
+
 func TestDrainedPodStaysListed(t *testing.T) {
 	p, s := New(), service(parsed.Policy{}, Pod{Health: health.Up}, Pod{Rank: Idle, Health: health.Up})
 	p.AddService(s, nil, time.Time{})

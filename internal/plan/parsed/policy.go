@@ -59,13 +59,9 @@ func readPolicy(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 		return fmt.Errorf("unknown onFailure %q", spec.OnFailure)
 	}
 	switch spec.WhenAllFail {
-	case v1alpha1.WhenAllFailStop:
+	case v1alpha1.WhenAllFailStop, "":
 	case v1alpha1.WhenAllFailOverrule:
 		p.Overrule = true
-	case "":
-		// Pods also have readiness probes, so a check that all ready pods fail is probably wrong itself, and is
-		// overruled. Listed hosts have no such second source, and a sorry server exists for exactly this case.
-		p.Overrule = len(spec.RealServers) == 0 && spec.SorryServer == nil
 	default:
 		return fmt.Errorf("unknown whenAllFail %q", spec.WhenAllFail)
 	}
@@ -75,7 +71,7 @@ func readPolicy(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 	if spec.ConnectionLimit != nil {
 		p.ConnectionsPerSecond = uint32(max(spec.ConnectionLimit.PerSecond, 0))
 	}
-	p.KeepUDP = spec.Drain != nil && spec.Drain.UDPFlows == v1alpha1.UDPFlowsKeep
+	p.KeepUDP = KeepsUDPFlows(spec)
 	if spec.Drain != nil && spec.Drain.Timeout != nil {
 		p.DrainTimeout = spec.Drain.Timeout.Duration
 	}
@@ -94,6 +90,15 @@ func readPolicy(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 		return err
 	}
 	return p.readSorryServer(spec.SorryServer, vs.RealServers)
+}
+
+// KeepsUDPFlows reports whether UDP flows stay with a terminating pod while it serves. That is the default for
+// a Service, whose users expect the behavior of kube-proxy.
+func KeepsUDPFlows(spec *v1alpha1.VirtualServerSpec) bool {
+	if spec.Drain == nil || spec.Drain.UDPFlows == "" {
+		return spec.ServiceName != ""
+	}
+	return spec.Drain.UDPFlows == v1alpha1.UDPFlowsKeep
 }
 
 func (p *Policy) readSlowStart(spec *v1alpha1.VirtualServerSpec) error {

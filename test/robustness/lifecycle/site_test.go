@@ -95,8 +95,7 @@ type service struct {
 	families []int
 	vips     []string
 	// twinVIP is empty without a twin.
-	twinVIP  string
-	keepsUDP bool
+	twinVIP string
 	// persistent selects session affinity.
 	persistent bool
 }

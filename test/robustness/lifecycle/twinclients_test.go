@@ -189,7 +189,7 @@ func (s *twinSite) newUsers(v *service) *users {
 	for _, client := range s.clients {
 		node, inPod := strings.CutPrefix(client, "pod-")
 		setting := twin.Setting{
-			KeepsUDP: v.keepsUDP, ModeProxy: s.ipMode == corev1.LoadBalancerIPModeProxy, IPv6: s.family == 1,
+			ModeProxy: s.ipMode == corev1.LoadBalancerIPModeProxy, IPv6: s.family == 1,
 			InPod: inPod, OnDirector: strings.HasPrefix(node, "director"),
 		}
 		for _, vip := range []string{v.vips[0], v.twinVIP} {
