@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
 	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
 )
@@ -19,8 +20,9 @@ import (
 // A pod that reaches a VIP through a director is masqueraded by its network plugin, but
 // externalTrafficPolicy Local promises to preserve the pod's address, as kube-proxy does. So
 // kube-proxy handles the internal clients of such a Service, wherever it can know the VIP without
-// affecting external clients. In the mode ClusterProxy it does so for every Service, so that network
-// policies see a connection from pod to pod. In the mode Auto, package internalclients decides.
+// affecting external clients, unless the Service has health checks. In the mode ClusterProxy it does so
+// for every Service, so that network policies see a connection from pod to pod. In the mode Auto,
+// package internalclients decides about the remaining Services.
 
 // ipMode returns VIP if the cluster's service proxy must handle an address, and Proxy if it must
 // ignore it.
@@ -73,6 +75,8 @@ func (c *Controller) internalProxyPools(ctx context.Context, service *corev1.Ser
 // setInternalClients completes the desired VirtualServer in one of view.proxyPools. stored is nil for a new one.
 func (view *serviceView) setInternalClients(desired, stored *v1alpha1.VirtualServer) {
 	switch {
+	case isLocal(view.service) && view.internalClients != internalclients.ClusterProxy && view.mayHaveChecks(stored):
+		// kube-proxy would send connections to ready pods that fail the checks.
 	case isLocal(view.service):
 		desired.Spec.InternalClients = v1alpha1.InternalClientsClusterProxy
 	case view.internalClients == internalclients.Auto:
@@ -88,6 +92,15 @@ func (view *serviceView) setInternalClients(desired, stored *v1alpha1.VirtualSer
 		// kube-proxy would divert a directly routed packet that passes a node's bridge to any pod.
 		desired.Spec.ForwardingMethod = v1alpha1.ForwardingMethodNode
 	}
+}
+
+// mayHaveChecks reports whether a stored VirtualServer has declared or edited health checks. Only its first write shows
+// which declared settings are accepted, so until then any declaration counts. stored is nil for a new one.
+func (view *serviceView) mayHaveChecks(stored *v1alpha1.VirtualServer) bool {
+	if stored == nil {
+		return balancing.Declares(view.service)
+	}
+	return len(stored.Spec.HealthChecks) > 0
 }
 
 func isLocal(service *corev1.Service) bool {

@@ -54,7 +54,7 @@ func TestAutoFollowsTheServiceAndTheCluster(t *testing.T) {
 		"before its pods":   {[]client.Object{web("web")}, byKubeProxy},
 		"after its pods":    {[]client.Object{web("web"), endpoints("10.244.0.2", true)}, byKubeProxy},
 		"drain":             {[]client.Object{web("web", declares("drain: {timeout: 1m}"))}, byKubeProxy},
-		"Local with checks": {[]client.Object{web("web", policyLocal, checked)}, byKubeProxy},
+		"Local with checks": {[]client.Object{web("web", policyLocal, checked)}, byDirectors},
 		"checks":            {[]client.Object{web("web", checked)}, byDirectors},
 		"source ranges":     {[]client.Object{web("web", restricted)}, byDirectors},
 		"a method":          {[]client.Object{web("web", annotated(v1alpha1.AnnotationForwardingMethod, "Node"))}, byDirectors},

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -43,6 +44,26 @@ func spreadingPools(ctx context.Context, reader client.Reader) (map[string]bool,
 func rulesOutMaglev(director *v1alpha1.Director) bool {
 	return director.Status.KubeProxyMode == v1alpha1.KubeProxyIPVS ||
 		slices.ContainsFunc(director.Status.MissingModules, func(m v1alpha1.MissingModule) bool { return m.Name == "ip_vs_mh" })
+}
+
+// needsRemoval reports whether only the directors can end the connections of a pod that fails a check. That rules out
+// mh, with which they keep its TCP connections. stored is nil for a new VirtualServer.
+func (view *serviceView) needsRemoval(desired, stored *v1alpha1.VirtualServer) bool {
+	hasConnections := slices.ContainsFunc(desired.Spec.Ports, func(p v1alpha1.Port) bool { return p.Protocol != v1alpha1.ProtocolUDP })
+	quiesces := stored != nil && stored.Spec.OnFailure == v1alpha1.OnFailureQuiesce
+	if !view.mayHaveChecks(stored) || !hasConnections || quiesces {
+		return false
+	}
+	// Direct routing has no agent in the path.
+	switch method := desired.Spec.ForwardingMethod; {
+	case method != "" || stored == nil:
+		return method == v1alpha1.ForwardingMethodDR
+	case stored.Status.Display == nil || stored.Status.Display.Methods == "":
+		// The pods determine the method. Without any, the previous choice stays, because a change can end connections.
+		return stored.Annotations[annotationScheduler] == ""
+	default:
+		return slices.Contains(strings.Split(stored.Status.Display.Methods, ","), string(v1alpha1.ForwardingMethodDR))
+	}
 }
 
 // spread gives a VirtualServer mh, unless a single director must forward it anyway.

@@ -130,7 +130,8 @@ func withoutEffect(spec *v1alpha1.VirtualServerSpec, s settings) string {
 	balanced := slices.DeleteFunc(s.fields(), func(field string) bool { return field == fieldConnectionLimit })
 	slowStart := s.has(fieldSlowStart) && spec.SlowStart != nil && spec.SlowStart.Duration.Duration > 0
 	const remove = string(v1alpha1.OnFailureRemove)
-	removes := s[fieldOnFailure] == remove || s[fieldOnNodeFailure] == remove
+	agentResets := len(spec.HealthChecks) > 0 && spec.ForwardingMethod != v1alpha1.ForwardingMethodDR
+	removes := s[fieldOnFailure] == remove && !agentResets || s[fieldOnNodeFailure] == remove
 	hasTCP := slices.ContainsFunc(spec.Ports, func(p v1alpha1.Port) bool { return p.Protocol == v1alpha1.ProtocolTCP })
 	switch {
 	case spec.ForwardingMethod == v1alpha1.ForwardingMethodClusterProxy && len(balanced) > 0:
