@@ -13,6 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
 // readiness is the content of a Ready condition.
@@ -33,6 +34,9 @@ type serviceSummary struct {
 	// tunnel is the first destinationState.tunnel, and activeInVain counts the active servers that have one.
 	tunnel       Failure
 	activeInVain int
+	// downPods has the destinationState.podChecks of each server that is down.
+	downPods [][]plan.Check
+	report   func(health.Probe) health.Report
 	// example describes the first excluded server.
 	example string
 	// total is the weight of the enabled servers that are not excluded; up and pending are its
@@ -86,6 +90,7 @@ func (t *serviceSummary) count(addr netip.Addr, found destinationState) {
 		t.up += weight
 	case found.health == health.Down:
 		t.down++
+		t.downPods = append(t.downPods, found.podChecks)
 	case found.health == health.Up && found.included:
 		t.ready++
 		t.up += weight
@@ -105,7 +110,7 @@ func (t *serviceSummary) readiness(spec *v1alpha1.VirtualServerSpec) readiness {
 		return notReady(v1alpha1.ReasonNoRealServers, name+" has no enabled real server with a weight above 0; check the servers' state and weight")
 	case t.active+t.ready+t.unknown == 0:
 		reason, message := t.outage()
-		return notReady(reason, message+t.sorrySuffix())
+		return notReady(reason, message+t.blockedSuffix()+t.sorrySuffix())
 	// A director that has just started has results for only some servers. While the others could still bring the
 	// quorum, reporting its loss would be a false alarm.
 	case t.lost && t.up > 0 && t.undecided():

@@ -43,6 +43,8 @@ type destinationState struct {
 	broken Failure
 	// tunnel is set if it is down because of the tunnel to its node.
 	tunnel Failure
+	// podChecks are its checks if it is a ready pod.
+	podChecks []plan.Check
 }
 
 func (s destinationState) excluded() Failure { return Failure{s.server.Reason, s.server.Message} }
@@ -59,6 +61,7 @@ func newSurvey(in Outcome) survey {
 	}
 	for _, service := range s.order {
 		s.services[service] = newServiceSummary(in.Addresses[service.Key.Addr], service)
+		s.services[service].report = in.Report
 	}
 	for i := range in.VirtualServer.Spec.RealServers {
 		server := &in.VirtualServer.Spec.RealServers[i]
@@ -192,6 +195,8 @@ func inspect(in Outcome, address Address, key netstate.DestinationKey, listed pl
 	if why, unready := address.Desired.Unready[key]; unready {
 		found.health = health.Down
 		found.detail = observation{reason: cmp.Or(why, "its pod is not ready")}
+	} else if server.Pod != "" && in.VirtualServer.Spec.NodeSelector == nil {
+		found.podChecks = address.Desired.Checks[key]
 	}
 	return found
 }

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
@@ -31,6 +32,15 @@ func TestRemediesForSelectedNodes(t *testing.T) {
 		w.ports["a"].Servers = tc.servers
 		w.wantProblem(t, cause, tc.advice)
 	}
+}
+
+func TestUnansweredChecksPointToANetworkPolicy(t *testing.T) {
+	w := newWorld()
+	w.ports["a"].Servers = []telemetry.Server{{Kind: telemetry.RealServer, Address: podAddress, Pod: "web-1", State: "Down"}}
+	w.wantProblem(t, v1alpha1.ReasonAllRealServersDown, "describe pod web-1")
+	w.vs.Status.Conditions[2] = metav1.Condition{Type: "Ready", Status: "False", Reason: v1alpha1.ReasonAllRealServersDown, Message: conditions.BlockedChecks}
+	w.wantProblem(t, v1alpha1.ReasonAllRealServersDown, "NetworkPolicy")
+	w.wantProblem(t, v1alpha1.ReasonAllRealServersDown, "Overrule")
 }
 
 func TestLastHopOfASelectedNodeNamesNoPod(t *testing.T) {
