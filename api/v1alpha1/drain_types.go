@@ -19,10 +19,10 @@ type Drain struct {
 	// +optional
 	Timeout *metav1.Duration `json:"timeout,omitempty"`
 
-	// udpFlows determines what happens to the UDP flows of a terminating pod. With Move, the default,
-	// they move to another server immediately, which suits DNS. With Keep, they stay until the pod
-	// exits or is no longer ready, so that a call or a game can finish. The flows of a removed real
-	// server or endpoint always move.
+	// udpFlows determines what happens to the UDP flows of a terminating pod. With Move, they move to
+	// another server immediately. With Keep, they stay until the pod exits or is no longer ready, so that a
+	// call or a game can finish. Defaults to Keep with serviceName, as with kube-proxy, and to Move
+	// otherwise. The flows of a removed real server or endpoint always move.
 	// +optional
 	UDPFlows UDPFlows `json:"udpFlows,omitempty"`
 }

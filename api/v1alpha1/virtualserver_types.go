@@ -238,7 +238,7 @@ type VirtualServerSpec struct {
 	// not ready. Remove, the default, removes the server and ends its connections. Quiesce stops
 	// new connections and keeps existing ones open (keepalived: inhibit_on_failure). Persistent
 	// clients move to another server, unless the DirectorPool's ipvs.persistenceAtZeroWeight is Keep.
-	// The scheduler mh always uses Quiesce for TCP and SCTP.
+	// For TCP and SCTP, the scheduler mh uses Quiesce, unless a server with the forwarding method Node fails a check.
 	// +kubebuilder:default=Remove
 	// +optional
 	OnFailure OnFailure `json:"onFailure,omitempty"`
@@ -253,11 +253,9 @@ type VirtualServerSpec struct {
 	OnNodeFailure OnFailure `json:"onNodeFailure,omitempty"`
 
 	// whenAllFail determines what happens when all real servers of a port fail their health checks.
-	// Stop sends new connections only to the sorry server, if
-	// there is one, as keepalived does. Overrule keeps the servers in service, except unready pods
-	// and pods on dead nodes, and reports ChecksOverruled. Defaults to Overrule if all real servers
-	// are pods and there is no sorry server, and to Stop otherwise. Use Stop if a check selects
-	// servers, such as a database primary.
+	// Stop, the default, sends new connections only to the sorry server, if there is one, as keepalived
+	// does. Overrule keeps the servers in service, except unready pods and pods on dead nodes, and
+	// reports ChecksOverruled. With a check that selects a database primary, Overrule sends writes to replicas.
 	// +optional
 	WhenAllFail WhenAllFail `json:"whenAllFail,omitempty"`
 
