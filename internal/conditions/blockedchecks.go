@@ -3,6 +3,7 @@ package conditions
 import (
 	"strings"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
@@ -52,7 +53,10 @@ func isUnanswered(redactedError string) bool {
 }
 
 // blockedSuffix names a NetworkPolicy as a possible cause of an outage, as the end of a message.
-func (t *serviceSummary) blockedSuffix() string {
+func (t *serviceSummary) blockedSuffix(spec *v1alpha1.VirtualServerSpec) string {
+	if spec.NodeSelector != nil {
+		return "" // Selected nodes are planned like pods, but no policy applies to them.
+	}
 	worst := noCheckFailure
 	for _, checks := range t.downPods {
 		worst = max(worst, t.failureOf(checks))

@@ -110,7 +110,7 @@ func (t *serviceSummary) readiness(spec *v1alpha1.VirtualServerSpec) readiness {
 		return notReady(v1alpha1.ReasonNoRealServers, name+" has no enabled real server with a weight above 0; check the servers' state and weight")
 	case t.active+t.ready+t.unknown == 0:
 		reason, message := t.outage()
-		return notReady(reason, message+t.blockedSuffix()+t.sorrySuffix())
+		return notReady(reason, message+t.blockedSuffix(spec)+t.sorrySuffix())
 	// A director that has just started has results for only some servers. While the others could still bring the
 	// quorum, reporting its loss would be a false alarm.
 	case t.lost && t.up > 0 && t.undecided():

@@ -195,7 +195,7 @@ func inspect(in Outcome, address Address, key netstate.DestinationKey, listed pl
 	if why, unready := address.Desired.Unready[key]; unready {
 		found.health = health.Down
 		found.detail = observation{reason: cmp.Or(why, "its pod is not ready")}
-	} else if server.Pod != "" && in.VirtualServer.Spec.NodeSelector == nil {
+	} else if server.Pod != "" {
 		found.podChecks = address.Desired.Checks[key]
 	}
 	return found

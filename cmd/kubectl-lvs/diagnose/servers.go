@@ -107,8 +107,9 @@ func (e *evidence) noServer(all []telemetry.Server) finding {
 	if i := first(v1alpha1.ObservedDown); i >= 0 {
 		f := failure(v1alpha1.ReasonAllRealServersDown, "no real server is up")
 		if strings.Contains(e.condition(v1alpha1.ConditionReady).Message, conditions.BlockedChecks) {
-			return f.with(conditions.BlockedChecks).fix(sectionNotReady, "Repair the pods or the health check, or admit the director nodes in the NetworkPolicy. "+
-				"Unless the check selects a primary, you can also set whenAllFail to Overrule", "kubectl -n %s describe networkpolicies", e.vs.Namespace)
+			const remedy = "Repair the pods or the health check, or admit the director nodes in the NetworkPolicy. " +
+				"Unless the check selects a primary, you can also set whenAllFail to Overrule"
+			return f.with(conditions.BlockedChecks).fix(sectionNotReady, remedy, "kubectl -n %s describe networkpolicies", e.vs.Namespace)
 		}
 		if all[i].Pod != "" && cluster.SelectedNode(&all[i]) == "" {
 			return f.fix(sectionNotReady, "Repair the pods or the health check", "kubectl -n %s describe pod %s", e.vs.Namespace, all[i].Pod)

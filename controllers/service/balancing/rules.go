@@ -131,7 +131,8 @@ func withoutEffect(spec *v1alpha1.VirtualServerSpec, s settings) string {
 	slowStart := s.has(fieldSlowStart) && spec.SlowStart != nil && spec.SlowStart.Duration.Duration > 0
 	const remove = string(v1alpha1.OnFailureRemove)
 	agentResets := len(spec.HealthChecks) > 0 && spec.ForwardingMethod != v1alpha1.ForwardingMethodDR
-	removes := s[fieldOnFailure] == remove && !agentResets || s[fieldOnNodeFailure] == remove
+	removesFailed := s[fieldOnFailure] == remove && !agentResets
+	removes := removesFailed || s[fieldOnNodeFailure] == remove
 	hasTCP := slices.ContainsFunc(spec.Ports, func(p v1alpha1.Port) bool { return p.Protocol == v1alpha1.ProtocolTCP })
 	switch {
 	case spec.ForwardingMethod == v1alpha1.ForwardingMethodClusterProxy && len(balanced) > 0:

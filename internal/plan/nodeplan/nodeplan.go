@@ -248,7 +248,8 @@ func (s *Service) finishing() (pods []netstate.Backend) {
 // onFailure says. They do so with Maglev hashing for TCP, to keep their tables equal. The key of a service with several
 // ports shows only the protocol of the first, so such a service may have TCP connections too.
 func (s *Service) outlastsFailure() bool {
-	return s.VirtualServer.Service.Ordered() && (s.Key.Protocol != netstate.UDP || len(s.Ports) > 0)
+	mayHaveTCP := s.Key.Protocol != netstate.UDP || len(s.Ports) > 0
+	return s.VirtualServer.Service.Ordered() && mayHaveTCP
 }
 
 // closed reports whether the node must drop new connections instead of passing them to a pod that fails a check.
@@ -270,8 +271,9 @@ func (s *Service) failed(best Rank) []netip.Addr {
 	}
 	var failed []netip.Addr
 	for _, pod := range s.Pods {
+		keepsOpen := pod.KeepsOpen || s.outlastsFailure()
 		// A check can select a role, such as a database primary, so its failure ends connections with any scheduler.
-		down := pod.Health == health.Down || pod.Unready && !pod.KeepsOpen && !s.outlastsFailure()
+		down := pod.Health == health.Down || pod.Unready && !keepsOpen
 		// While the node has no better pod, directors may be overruling the failed checks.
 		overruled := vs.Policy.Overrule && !pod.Unready && best >= Idle
 		if down && !pod.Terminating && !overruled {
