@@ -66,7 +66,7 @@ func (view *serviceView) desiredServer(addr netip.Addr, pool string, ports []ipa
 	} else if view.proxyPools[pool] {
 		view.setInternalClients(vs, view.servers[addr])
 	}
-	if view.spreadingPools[pool] {
+	if view.spreadingPools[pool] && !view.needsRemoval(vs, view.servers[addr]) {
 		spread(vs)
 	}
 	vs.Spec.Egress, _ = annotation.Egress(service, cmp.Or(view.servers[addr], vs).Spec.Egress) // requestOf reports a mistake.

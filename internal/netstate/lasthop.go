@@ -105,6 +105,8 @@ type Backends struct {
 	// Failed are the sorted pods whose open connections are reset. They may also be in Pods if
 	// there is no alternative.
 	Failed []netip.Addr
+	// Closed means that new connections are dropped instead of reaching Pods.
+	Closed bool
 	// Finishing are the terminating pods that keep their UDP flows. No rule depends on them, so Equal ignores them.
 	Finishing []Backend
 	// Unused are the service's pods that are not in Pods, such as drained ones. They may have open connections. Equal ignores them too.
@@ -185,7 +187,7 @@ func (b Backends) Equal(other Backends) bool {
 		b.Diverted == other.Diverted && slices.Equal(b.Remote, other.Remote) && slices.Equal(b.Masqueraded, other.Masqueraded) &&
 		slices.Equal(b.Pods, other.Pods) && slices.Equal(b.Failed, other.Failed) && slices.Equal(b.Refused, other.Refused) &&
 		b.Node == other.Node && b.LeftToProxy == other.LeftToProxy && b.OwnReplyMark == other.OwnReplyMark &&
-		slices.Equal(b.Bypasses, other.Bypasses)
+		slices.Equal(b.Bypasses, other.Bypasses) && b.Closed == other.Closed
 }
 
 // A director reaches the pods of its own node through a veth pair. Packets sent on OwnPodsLink

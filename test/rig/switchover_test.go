@@ -32,20 +32,22 @@ const (
 // TestSwitchover moves the role of primary between two pods of a Service that sets only a health check.
 func TestSwitchover(t *testing.T) {
 	rigtest.Long(t)
-	t.Run("without BGP", func(t *testing.T) {
-		r := rigtest.New(t, allowServices)
-		s := newDatabaseSite(t, r, r.AddDirector(t), "192.168.11.201", v1alpha1.SchedulerWeightedRoundRobin)
-		s.switchOver(t, "db-a", "db-b")
-		s.switchOver(t, "db-b", "db-a")
-		s.blockProbes(t, "db-a")
-	})
 	t.Run("with BGP", func(t *testing.T) {
 		site := newBGPSite(t, 1, func(spec *v1alpha1.DirectorPoolSpec) { spec.BGP.Peers[0].BFD, spec.BGP.Withdraw = nil, "" })
 		rigtest.StartBIRD(t, network.Router, strings.Replace(rigtest.GuideExample(t, "bird"), "  bfd;\n", "", 1))
 		s := newDatabaseSite(t, site.Rig, site.Directors[0], "203.0.113.1", v1alpha1.SchedulerMaglevHashing)
+		ipOn(t, network.Worker(1).Name, "route add "+s.vip+" via 192.168.11.1") // Its default route is on the management network.
 		awaitNextHops(t, s.vip, site.Directors[0])
 		s.switchOver(t, "db-a", "db-b")
 		s.switchOver(t, "db-b", "db-a")
+	})
+	t.Run("without BGP", func(t *testing.T) {
+		r := rigtest.New(t, allowServices)
+		s := newDatabaseSite(t, r, r.AddDirector(t), "192.168.11.201", v1alpha1.SchedulerWeightedRoundRobin)
+		s.unnotified = "beside-db-b" // A director sends none to its own masqueraded pod when it removes the server.
+		s.switchOver(t, "db-a", "db-b")
+		s.switchOver(t, "db-b", "db-a")
+		s.blockProbes(t, "db-a")
 	})
 }
 
@@ -55,6 +57,8 @@ type databaseSite struct {
 	vip     string
 	clients []string
 	primary *network.Process
+	// unnotified is a client whose connections may end without a reset.
+	unnotified string
 }
 
 func newDatabaseSite(t *testing.T, r *rigtest.Rig, director *rigtest.Node, vip string, scheduler v1alpha1.Scheduler) *databaseSite {
@@ -98,7 +102,7 @@ func newDatabaseSite(t *testing.T, r *rigtest.Rig, director *rigtest.Node, vip s
 		return nil
 	})
 	name := "db-" + strings.ReplaceAll(vip, ".", "-")
-	r.AwaitReady(t, name)
+	r.AwaitCondition(t, name, v1alpha1.ConditionReady, v1alpha1.ReasonReady)
 	if got := r.VirtualServer(t, name).Spec.Scheduler; got != scheduler {
 		t.Fatalf("the scheduler is %s, want %s", got, scheduler)
 	}
@@ -154,7 +158,7 @@ func (s *databaseSite) switchOver(t *testing.T, from, to string) {
 		for host, held := range connections {
 			if failures := held.Probe(2 * time.Second); len(failures) == 0 {
 				t.Errorf("%s still answers the %s connection of %s", held.Servers[0], kind, host)
-			} else if !strings.Contains(failures[0].Error(), "reset") {
+			} else if host != s.unnotified && !strings.Contains(failures[0].Error(), "reset") {
 				t.Errorf("the %s connection of %s ends with %v, want a reset", kind, host, failures[0])
 			}
 		}

@@ -46,6 +46,10 @@ func describeService(service netstate.ServiceKey, backends netstate.Backends) (t
 // admissionRules returns the first rules of a service's chain.
 func admissionRules(f nft.Family, backends netstate.Backends) []nft.Rule {
 	rules := f.DropClients(backends.Refused)
+	if backends.Closed {
+		// A reset would fail the client, whereas a director can send its retransmission to another node.
+		rules = append(rules, nft.NewRule("the pods fail their checks", nft.Drop()))
+	}
 	if mark := backends.OwnReplyMark; mark != 0 {
 		rules = append(rules, nft.NewRule("replies need the VIP's interface", nft.IIFName.Is(netstate.OwnPodsEnd), setConnectionMark(mark)))
 	}

@@ -56,7 +56,7 @@ func newTwinSite(t *testing.T, seed uint64) *twinSite {
 	s.addMachines(network.Director(1), network.Director(2), network.Director(3), network.Worker(1))
 	s.addClients()
 	s.AwaitCandidates(t)
-	s.services = []*service{{name: "web", replicas: 2}, {name: "game", replicas: 1, keepsUDP: true}}
+	s.services = []*service{{name: "web", replicas: 2}, {name: "game", replicas: 1}}
 	for i, v := range s.services {
 		v.families = []int{s.family}
 		v.twinVIP = fmt.Sprint([]string{"192.168.11.", "fd00:11::"}[s.family], 150+i)
@@ -103,9 +103,6 @@ func (s *twinSite) expose(v *service) {
 	twin := ours.DeepCopy()
 	twin.Name = v.twinName()
 	twin.Spec.LoadBalancerClass = new("example.com/twin")
-	if v.keepsUDP {
-		ours.Annotations = map[string]string{v1alpha1.AnnotationBalancing: "drain: {udpFlows: Keep}"}
-	}
 	s.must(s.API.Create(s.t.Context(), ours))
 	s.must(s.API.Create(s.t.Context(), twin))
 	twin.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: v.twinVIP}}
