@@ -147,10 +147,10 @@ spec:
                         duration('24h')
                   udpFlows:
                     description: |-
-                      udpFlows determines what happens to the UDP flows of a terminating pod. With Move, the default,
-                      they move to another server immediately, which suits DNS. With Keep, they stay until the pod
-                      exits or is no longer ready, so that a call or a game can finish. The flows of a removed real
-                      server or endpoint always move.
+                      udpFlows determines what happens to the UDP flows of a terminating pod. With Move, they move to
+                      another server immediately. With Keep, they stay until the pod exits or is no longer ready, so that a
+                      call or a game can finish. Defaults to Keep with serviceName, as with kube-proxy, and to Move
+                      otherwise. The flows of a removed real server or endpoint always move.
                     enum:
                     - Move
                     - Keep
@@ -906,7 +906,7 @@ spec:
                   not ready. Remove, the default, removes the server and ends its connections. Quiesce stops
                   new connections and keeps existing ones open (keepalived: inhibit_on_failure). Persistent
                   clients move to another server, unless the DirectorPool's ipvs.persistenceAtZeroWeight is Keep.
-                  The scheduler mh always uses Quiesce for TCP and SCTP.
+                  For TCP and SCTP, the scheduler mh uses Quiesce, unless a server with the forwarding method Node fails a check.
                 enum:
                 - Remove
                 - Quiesce
@@ -1369,11 +1369,9 @@ spec:
               whenAllFail:
                 description: |-
                   whenAllFail determines what happens when all real servers of a port fail their health checks.
-                  Stop sends new connections only to the sorry server, if
-                  there is one, as keepalived does. Overrule keeps the servers in service, except unready pods
-                  and pods on dead nodes, and reports ChecksOverruled. Defaults to Overrule if all real servers
-                  are pods and there is no sorry server, and to Stop otherwise. Use Stop if a check selects
-                  servers, such as a database primary.
+                  Stop, the default, sends new connections only to the sorry server, if there is one, as keepalived
+                  does. Overrule keeps the servers in service, except unready pods and pods on dead nodes, and
+                  reports ChecksOverruled. With a check that selects a database primary, Overrule sends writes to replicas.
                 enum:
                 - Stop
                 - Overrule
