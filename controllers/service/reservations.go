@@ -39,18 +39,24 @@ func withhold(source *ipam.Source, ranges iprange.Ranges, onRequest []iprange.Ra
 	return assignable
 }
 
-// reservedIn returns the ranges of an OnRequest entry that reserve addresses of a source: those that are smaller than
-// the source. An entry that has all of the source's addresses only grants them, perhaps with egress or under another
-// name. Both lists have one family.
-func reservedIn(source, entry iprange.Ranges) iprange.Ranges {
-	overlaps := func(r iprange.Range) bool {
-		return slices.ContainsFunc(source, func(s iprange.Range) bool { return !r.Last().Less(s.First()) && !s.Last().Less(r.First()) })
+// reservedIn returns the ranges of an OnRequest entry that reserve addresses of a source: those that are within the
+// source, or overlap a larger range of it. An entry that has all of the source's addresses, or a wide range around one
+// of its ranges, only grants them, perhaps with egress or under another name. Both lists have one family.
+func reservedIn(source, entry iprange.Ranges) (reserved iprange.Ranges) {
+	for _, r := range entry {
+		overlaps := func(s iprange.Range) bool { return !r.Last().Less(s.First()) && !s.Last().Less(r.First()) }
+		if !slices.ContainsFunc(source, overlaps) {
+			continue
+		}
+		isLarger := func(s iprange.Range) bool { return overlaps(s) && sizeOf(s).Cmp(sizeOf(r)) > 0 }
+		if slices.ContainsFunc(source, isLarger) || len(without(iprange.Ranges{r}, source)) == 0 {
+			reserved = append(reserved, r)
+		}
 	}
-	if !slices.ContainsFunc(entry, overlaps) || len(without(source, entry)) == 0 {
+	if len(reserved) == 0 || len(without(source, entry)) == 0 {
 		return nil
 	}
-	limit := sizeOf(source...)
-	return slices.DeleteFunc(slices.Clone(entry), func(r iprange.Range) bool { return sizeOf(r).Cmp(limit) >= 0 })
+	return reserved
 }
 
 func rangesOf(ranges iprange.Ranges, family ipam.Family) iprange.Ranges {
@@ -71,11 +77,8 @@ func without(ranges, excluded iprange.Ranges) iprange.Ranges {
 }
 
 // sizeOf counts addresses exactly. Range.Size has a cap that most IPv6 ranges exceed.
-func sizeOf(ranges ...iprange.Range) *big.Int {
-	size := big.NewInt(int64(len(ranges)))
-	for _, r := range ranges {
-		size.Add(size, new(big.Int).SetBytes(r.Last().AsSlice()))
-		size.Sub(size, new(big.Int).SetBytes(r.First().AsSlice()))
-	}
-	return size
+func sizeOf(r iprange.Range) *big.Int {
+	size := new(big.Int).SetBytes(r.Last().AsSlice())
+	size.Sub(size, new(big.Int).SetBytes(r.First().AsSlice()))
+	return size.Add(size, big.NewInt(1))
 }
