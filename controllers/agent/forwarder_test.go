@@ -288,7 +288,18 @@ func TestReplyRoutesFollowDirectorNetworks(t *testing.T) {
 func (*fakeReplies) Uplinks() []string { return nil }
 
 func (*fakeReplies) LinkOf(own netip.Addr) string {
-	return map[string]string{"192.0.2.31": "eth2"}[own.String()]
+	return map[string]string{"192.0.2.31": "eth2", "192.0.2.1": "vlan"}[own.String()]
+}
+
+func TestRepliesFollowTheRuleOfAnUnnumberedVIP(t *testing.T) {
+	for links, want := range map[string]uint32{"vlan": netstate.ReplyMark, "eth2 vlan": netstate.ReplyMark | 1, "eth2": 0, "": 0} {
+		f, h := routedFixture(t, pod("web", "web"))
+		f.controller.Forwarder.Replies = &fakeReplies{links: strings.Fields(links)}
+		f.reconcileAfter(0)
+		if got := slices.Collect(maps.Values(h.last.Services))[0].VIPReplyMark; got != want {
+			t.Errorf("with return routes on %q, the mark is %#x, want %#x", links, got, want)
+		}
+	}
 }
 
 func TestOwnDirectorsConnectionsReturnOnTheInterfaceOfTheVIP(t *testing.T) {

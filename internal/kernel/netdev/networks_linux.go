@@ -100,8 +100,12 @@ func (l *Links) ethernetName(index int) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("reading interface %d: %w", index, err)
 	}
-	if attrs := link.Attrs(); attrs.EncapType == "ether" && attrs.RawFlags&unix.IFF_NOARP == 0 {
+	if attrs := link.Attrs(); usesARP(attrs) {
 		return attrs.Name, nil
 	}
 	return "", nil
+}
+
+func usesARP(attrs *netlink.LinkAttrs) bool {
+	return attrs.EncapType == "ether" && attrs.RawFlags&unix.IFF_NOARP == 0
 }

@@ -26,8 +26,9 @@ import (
 type Replies struct {
 	ns         *netns.Namespace
 	sysctls    sysctl.Tree
-	unnumbered []netip.Prefix
+	unnumbered netstate.Networks
 	links      []uplink
+	sources    []sourceRoute
 }
 
 // repliesTable holds the return route of the first interface, and the following tables those of the
@@ -58,12 +59,13 @@ type uplink struct {
 	name  string
 }
 
-// Prepare sets up return routes for the given VIP networks, and returns the sorted interfaces that
+// Prepare sets up return routes for the given VIP networks, and returns the interfaces that
 // replies with netstate.ReplyMark leave on. It uses the gateway that the node's own address on the
-// interface uses, so that address needs a source rule, as on any multihomed host. Without one,
-// replies take the default route. Prepare is idempotent; without networks it restores everything.
+// interface uses, so that address needs a source rule, as on any multihomed host. Where the node has
+// no address, it uses the gateway of a source rule for the VIPs. Without a rule, replies take the
+// default route. Prepare is idempotent; without networks it restores everything.
 func (r *Replies) Prepare(ctx context.Context, networks []netip.Prefix) ([]string, error) {
-	if err := r.readUnnumbered(ctx); err != nil {
+	if err := r.readUnnumbered(ctx, networks); err != nil {
 		return nil, err
 	}
 	all, err := r.uplinks(networks)
@@ -76,7 +78,7 @@ func (r *Replies) Prepare(ctx context.Context, networks []netip.Prefix) ([]strin
 		return nil, err
 	}
 	asymmetric := uplinks
-	if slices.ContainsFunc(r.unnumbered, func(n netip.Prefix) bool { return slices.ContainsFunc(networks, n.Overlaps) }) {
+	if slices.ContainsFunc(r.Unnumbered(), func(n netip.Prefix) bool { return slices.ContainsFunc(networks, n.Overlaps) }) {
 		// Directors send the packets of that network's clients to an address on another interface.
 		asymmetric = all
 	}
@@ -87,7 +89,7 @@ func (r *Replies) Prepare(ctx context.Context, networks []netip.Prefix) ([]strin
 	if err != nil {
 		return nil, err
 	}
-	links := slices.Sorted(maps.Keys(routes))
+	links := r.addSourceRoutes(slices.Sorted(maps.Keys(routes)), routes)
 	// A reply's mark holds the index of its interface, and has only a few bits for it. The replies of any further
 	// interfaces take the default route.
 	links = links[:min(len(links), netstate.ReplyLinkMask+1)]
@@ -106,16 +108,27 @@ func (r *Replies) Prepare(ctx context.Context, networks []netip.Prefix) ([]strin
 }
 
 // Unnumbered returns the networks to which the node has only a link route, as of the last Prepare.
-func (r *Replies) Unnumbered() []netip.Prefix { return r.unnumbered }
+func (r *Replies) Unnumbered() (networks []netip.Prefix) {
+	for _, network := range r.unnumbered {
+		networks = append(networks, network.Address)
+	}
+	return networks
+}
 
 // Uplinks returns the sorted interfaces on the networks of the last Prepare.
 func (r *Replies) Uplinks() []string { return namesOf(r.links) }
 
-// LinkOf returns the one of Uplinks that has an address, or "".
-func (r *Replies) LinkOf(own netip.Addr) string {
+// LinkOf returns the one of Uplinks that has an address, or the unnumbered interface to which a source
+// rule sends the packets of a VIP, or "".
+func (r *Replies) LinkOf(addr netip.Addr) string {
 	for _, u := range r.links {
-		if u.addr == own {
+		if u.addr == addr {
 			return u.name
+		}
+	}
+	for _, source := range r.sources {
+		if source.from.Contains(addr) {
+			return source.link
 		}
 	}
 	return ""
@@ -129,16 +142,14 @@ func namesOf(uplinks []uplink) (names []string) {
 	return slices.Compact(names)
 }
 
-func (r *Replies) readUnnumbered(ctx context.Context) error {
-	networks, err := netdev.New(r.ns, nil).UnnumberedNetworks(ctx)
+func (r *Replies) readUnnumbered(ctx context.Context, networks []netip.Prefix) error {
+	unnumbered, err := netdev.New(r.ns, nil).UnnumberedNetworks(ctx)
 	if err != nil {
 		return err
 	}
-	r.unnumbered = nil
-	for _, network := range networks {
-		r.unnumbered = append(r.unnumbered, network.Address)
-	}
-	return nil
+	r.unnumbered = unnumbered
+	r.sources, err = r.readSourceRoutes(ctx, networks)
+	return err
 }
 
 // Restore undoes all changes.
@@ -230,8 +241,7 @@ func (r *Replies) returnRoutes(uplinks []uplink) (map[string]map[int]*netlink.Ro
 		if routes[u.name] == nil {
 			routes[u.name] = map[int]*netlink.Route{}
 		}
-		everywhere := &net.IPNet{IP: make(net.IP, u.addr.BitLen()/8), Mask: net.CIDRMask(0, u.addr.BitLen())}
-		routes[u.name][family] = &netlink.Route{Dst: everywhere, Gw: own.Gw, Via: own.Via, LinkIndex: u.index, Protocol: unix.RTPROT_KERNEL}
+		routes[u.name][family] = returnRoute(u.addr, *own)
 	}
 	return routes, nil
 }
