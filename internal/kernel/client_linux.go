@@ -47,7 +47,9 @@ type Client struct {
 
 	prepareMu sync.Mutex
 	// prepared is the argument of the last Prepare, if that succeeded.
-	prepared    *netstate.Node
+	prepared *netstate.Node
+	// silenced are the interfaces that silenceOtherLinks has chosen.
+	silenced    []string
 	answeredARP atomic.Bool
 }
 

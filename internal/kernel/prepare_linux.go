@@ -63,6 +63,9 @@ func (c *Client) Prepare(ctx context.Context, node netstate.Node) error {
 	if err := c.FailStatic().retain(*c.uplinks.Load()...); err != nil {
 		return err
 	}
+	if err := c.silenceOtherLinks(ctx); err != nil {
+		return err
+	}
 	if err := c.applySettings(ctx, node, nil); err != nil {
 		return err
 	}
@@ -148,6 +151,7 @@ func (c *Client) Restore(ctx context.Context) error {
 		return fmt.Errorf("deleting the routes to nodes: %w", err)
 	}
 	c.uplinks.Store(nil)
+	c.silenced = nil
 	// A VIP without the guard would expose the node's own ports, so the guard goes after the VIPs.
 	if err := c.Guard.remove(ctx); err != nil {
 		return err

@@ -44,10 +44,10 @@ func (c *Client) applySettings(ctx context.Context, node netstate.Node, repaired
 	s.OnSet = repaired
 	links := slices.Compact(slices.Sorted(slices.Values(slices.Concat(node.Links, node.Secondary))))
 	err := c.ns.Run(ctx, func() error {
+		for _, link := range slices.Concat(*c.uplinks.Load(), c.silenced) {
+			c.noteAnswers(ctx, link)
+		}
 		for _, link := range *c.uplinks.Load() {
-			if s.AnswersAnyARP(link) && c.Links.HasIPv4VIPs(ctx) {
-				c.answeredARP.Store(true)
-			}
 			if _, err := s.PrepareProxyNDP(link); err != nil {
 				return err
 			}
@@ -56,7 +56,7 @@ func (c *Client) applySettings(ctx context.Context, node netstate.Node, repaired
 			s.PrepareDirector(node.Interface, noProxy == nil || c.table.Reschedules()),
 			s.PreparePersistence(node.KeepTemplates),
 			s.InheritIPv6(*c.uplinks.Load(), netstate.DummyLink),
-			s.PrepareSecondary(node.Secondary),
+			s.PrepareSecondary(slices.Concat(node.Secondary, c.silenced)),
 			s.PrepareLinks(node.Interface, links),
 			s.PrepareSloppy(node.Sloppy))
 	})

@@ -44,6 +44,7 @@ type Director interface {
 type Node interface {
 	RepairSettings(ctx context.Context, repaired func(what string)) error
 	RepairGuardAndDevice(context.Context) error
+	SilenceOtherLinks(context.Context) error
 	AnsweredARP() bool
 }
 
@@ -71,8 +72,11 @@ type Repairer struct {
 
 // Concerns is the filter for drift.Watch.
 func Concerns(c drift.Change) bool {
-	return c.Kind == drift.Setting || affectsNode(c) || routetable.AffectsDelivery(c) || mayAffectVIP(c)
+	return c.Kind == drift.Setting || affectsNode(c) || routetable.AffectsDelivery(c) || mayAffectVIP(c) || mayAttachNetwork(c)
 }
+
+// mayAttachNetwork reports whether another interface may now be on a network of the VIPs.
+func mayAttachNetwork(c drift.Change) bool { return c.Uplink || c.Kind == drift.Network }
 
 func affectsNode(c drift.Change) bool {
 	if c.Kind == drift.Table {
@@ -138,6 +142,9 @@ func (r *Repairer) handle(ctx context.Context, batch []drift.Change) (err error)
 	}
 	if slices.ContainsFunc(batch, routetable.AffectsDelivery) {
 		err = errors.Join(err, r.Delivery.Repair(ctx))
+	}
+	if slices.ContainsFunc(batch, mayAttachNetwork) {
+		err = errors.Join(err, r.Node.SilenceOtherLinks(ctx))
 	}
 	if slices.Contains(batch, drift.Change{Kind: drift.Setting}) {
 		err = errors.Join(err, r.Node.RepairSettings(ctx, r.Report))

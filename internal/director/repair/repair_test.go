@@ -32,6 +32,7 @@ func (r *recorder) RepairAllVIPs()                                     { _ = r.r
 func (r *recorder) RepairVIP(vip netip.Addr)                           { _ = r.record(vip.String()) }
 func (r *recorder) Repair(context.Context) error                       { return r.record("routes") }
 func (r *recorder) RepairGuardAndDevice(context.Context) error         { return r.record("guard") }
+func (r *recorder) SilenceOtherLinks(context.Context) error            { return r.record("links") }
 func (r *recorder) RepairSettings(context.Context, func(string)) error { return r.record("settings") }
 
 func TestNotificationsRepairOnlyWhatChanged(t *testing.T) {
@@ -45,6 +46,9 @@ func TestNotificationsRepairOnlyWhatChanged(t *testing.T) {
 		"own cleanup":   {change: flush, left: true},
 		"another table": {change: drift.Change{Kind: drift.Table, Name: "filter", Removed: true}},
 		"sysctl":        {change: drift.Change{Kind: drift.Setting}, want: []string{"settings"}},
+		"new adapter":   {change: drift.Change{Kind: drift.Link, Name: "eth1", Uplink: true}, want: []string{"links"}},
+		"new address":   {change: drift.Change{Kind: drift.Network}, want: []string{"links"}},
+		"new pod":       {change: drift.Change{Kind: drift.Link, Name: "veth1"}},
 	} {
 		node := &recorder{left: tc.left}
 		r := Repairer{Director: node, Delivery: node, Node: node, Report: func(string) { _ = node.record("event") }}

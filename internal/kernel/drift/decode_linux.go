@@ -58,7 +58,12 @@ func decodeRoute(m mdnetlink.Message) []Change {
 		flags, changed := uint32At(m.Data, 8), uint32At(m.Data, 12)
 		setDown := changed&^flags&unix.IFF_UP != 0 && changed != ^uint32(0)
 		name := unix.ByteSliceToString(attribute(m, unix.SizeofIfInfomsg, unix.IFLA_IFNAME))
-		return []Change{{Kind: Link, Name: name, Removed: setDown || m.Header.Type == unix.RTM_DELLINK}}
+		return []Change{{Kind: Link, Name: name, Removed: setDown || m.Header.Type == unix.RTM_DELLINK, Uplink: mayBeUplink(m)}}
+	case unix.RTM_NEWADDR:
+		if family, bits := m.Data[0], m.Data[1]; family != unix.AF_INET || bits == 32 {
+			return nil
+		}
+		return []Change{{Kind: Network}}
 	case unix.RTM_DELADDR:
 		return []Change{{Kind: Address, Removed: true, Prefix: hostPrefix(attribute(m, unix.SizeofIfAddrmsg, unix.IFA_ADDRESS))}}
 	case unix.RTM_DELNEIGH:
@@ -80,6 +85,13 @@ func decodeRoute(m mdnetlink.Message) []Change {
 	default:
 		return nil
 	}
+}
+
+// mayBeUplink also excludes the messages of a bridge about its ports, which repeat those of the ports without their kind.
+func mayBeUplink(m mdnetlink.Message) bool {
+	info := attribute(m, unix.SizeofIfInfomsg, unix.IFLA_LINKINFO)
+	kind := unix.ByteSliceToString(nft.Attribute(info, unix.IFLA_INFO_KIND))
+	return m.Data[0] != unix.AF_BRIDGE && kind != "veth" && kind != "netkit"
 }
 
 func tableSource() source {

@@ -29,8 +29,37 @@ func TestOnlyTransactionsOfOtherProgramsAreReported(t *testing.T) {
 	}
 }
 
+func TestPodsAndVIPsAttachNoNetwork(t *testing.T) {
+	link := func(family byte, kind string) mdnetlink.Message {
+		info, _ := mdnetlink.MarshalAttributes([]mdnetlink.Attribute{{Type: unix.IFLA_INFO_KIND, Data: []byte(kind + "\x00")}})
+		data, _ := mdnetlink.MarshalAttributes([]mdnetlink.Attribute{{Type: unix.IFLA_LINKINFO, Data: info}})
+		header := make([]byte, unix.SizeofIfInfomsg)
+		header[0] = family
+		return mdnetlink.Message{Header: mdnetlink.Header{Type: unix.RTM_NEWLINK}, Data: slices.Concat(header, data)}
+	}
+	address := func(family, bits byte) mdnetlink.Message {
+		return mdnetlink.Message{Header: mdnetlink.Header{Type: unix.RTM_NEWADDR}, Data: []byte{family, bits, 0, 0}}
+	}
+	for name, tc := range map[string]struct {
+		message mdnetlink.Message
+		want    []Change
+	}{
+		"an adapter":        {link(unix.AF_UNSPEC, ""), []Change{{Kind: Link, Uplink: true}}},
+		"a bond":            {link(unix.AF_UNSPEC, "bond"), []Change{{Kind: Link, Uplink: true}}},
+		"a pod's interface": {link(unix.AF_UNSPEC, "veth"), []Change{{Kind: Link}}},
+		"a bridge's port":   {link(unix.AF_BRIDGE, ""), []Change{{Kind: Link}}},
+		"a node's address":  {address(unix.AF_INET, 24), []Change{{Kind: Network}}},
+		"a VIP":             {address(unix.AF_INET, 32), nil},
+		"an IPv6 address":   {address(unix.AF_INET6, 64), nil},
+	} {
+		if got := decodeRoute(tc.message); !slices.Equal(got, tc.want) {
+			t.Errorf("%s: changes = %#v, want %#v", name, got, tc.want)
+		}
+	}
+}
+
 func FuzzDecode(f *testing.F) {
-	for _, kind := range []uint16{unix.RTM_DELLINK, unix.RTM_DELADDR, unix.RTM_DELROUTE, unix.RTM_DELRULE, unix.RTM_DELNEIGH} {
+	for _, kind := range []uint16{unix.RTM_DELLINK, unix.RTM_NEWADDR, unix.RTM_DELADDR, unix.RTM_DELROUTE, unix.RTM_DELRULE, unix.RTM_DELNEIGH} {
 		f.Add(kind, make([]byte, 5))
 	}
 	f.Fuzz(func(t *testing.T, kind uint16, data []byte) {

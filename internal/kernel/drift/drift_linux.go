@@ -42,6 +42,8 @@ const (
 	Rule
 	Neighbor
 	Setting
+	// Network means that an interface has received an IPv4 address with a network, which a VIP never has.
+	Network
 )
 
 // Change is a notification from the kernel. Changes of a Table come only from other programs; the
@@ -50,6 +52,8 @@ type Change struct {
 	Kind Kind
 	// Removed means that the object was deleted, or that a Link was set down.
 	Removed bool
+	// Uplink means that a Link may lead to a physical network, unlike those of pods.
+	Uplink bool
 	// Name is that of a Table or Link.
 	Name string
 	// Prefix is the Address, the Neighbor or the destination of a Route. It is zero for a default route.

@@ -176,15 +176,20 @@ func (s Tree) RenameInterface(index int, name string) error {
 		if file.Index != index || file.Interface == name {
 			return false
 		}
-		for path, was := range maps.Clone(file.Settings) {
-			if family, rest, ok := strings.Cut(path, "/conf/"+file.Interface+"/"); ok {
-				delete(file.Settings, path)
-				file.Settings[filepath.Join(family, "conf", name, rest)] = was
-			}
-		}
+		moveSettings(file, file.Interface, name)
 		file.Interface = name
 		return true
 	})
+}
+
+// moveSettings moves the recorded settings of an interface to its new name.
+func moveSettings(file *undo.File, before, name string) {
+	for path, was := range maps.Clone(file.Settings) {
+		if family, rest, ok := strings.Cut(path, "/conf/"+before+"/"); ok {
+			delete(file.Settings, path)
+			file.Settings[filepath.Join(family, "conf", name, rest)] = was
+		}
+	}
 }
 
 // LoosenRPFilter changes a strict reverse path filter to a loose one.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -50,6 +51,9 @@ type File struct {
 	Secondary []string `json:"secondary,omitempty"`
 	// Links are the other interfaces that were prepared.
 	Links []string `json:"links,omitempty"`
+	// Silenced are the interfaces, by index, that only get the ARP settings. Settings has their original values, so a
+	// release that ignores this field restores them too.
+	Silenced map[int]string `json:"silenced,omitempty"`
 	// Settings are keyed by a path below /proc/sys/net, or by a prefixed name such as timeout/tcp.
 	Settings map[string]Setting `json:"settings,omitempty"`
 	// Daemons are the IPVS sync daemons that were started, by IP_VS_STATE_* value.
@@ -184,6 +188,15 @@ func (r *Record) SetLinks(names []string) error {
 	return r.Update(func(file *File) bool {
 		changed := !slices.Equal(file.Links, names)
 		file.Links = names
+		return changed
+	})
+}
+
+// SetSilenced records the interfaces that only get the ARP settings.
+func (r *Record) SetSilenced(names map[int]string) error {
+	return r.Update(func(file *File) bool {
+		changed := !maps.Equal(file.Silenced, names)
+		file.Silenced = names
 		return changed
 	})
 }
