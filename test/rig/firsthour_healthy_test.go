@@ -3,6 +3,8 @@
 package rig
 
 import (
+	"time"
+
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 
@@ -50,7 +52,5 @@ func addSecondInterface(c *trial) {
 	node := activeNode(c).Name
 	c.change("", "ip link add second master lan up type veth peer name eth3 netns "+node, "ip link delete second")
 	ipOn(c.t, node, "address add 192.168.11.29/24 dev eth3 metric 200", "link set eth3 address "+mac+" up")
-	// The entry is static, because an announcement would otherwise move the client within its
-	// connection, and reset it. See docs/reference/limits.md.
-	c.sh(c.desk.Name, "ip neigh replace $VIP dev eth0 lladdr "+mac)
+	awaitOutput(c.t, 10*time.Second, node, "cat /proc/sys/net/ipv4/conf/eth3/arp_ignore", "1", true)
 }

@@ -144,7 +144,9 @@ func (i Interface) mayBeOn(networks []netip.Prefix) bool {
 	return slices.ContainsFunc(i.Networks, func(own netip.Prefix) bool {
 		return slices.ContainsFunc(networks, func(network netip.Prefix) bool {
 			// A virtual interface with only a part of the network leads to pods.
-			return own.Overlaps(network) && (i.Physical || own.Bits() <= network.Bits() && !own.IsSingleIP())
+			isPart := own.Bits() > network.Bits() || own.IsSingleIP()
+			leadsToPods := isPart && !i.Physical
+			return own.Overlaps(network) && !leadsToPods
 		})
 	})
 }

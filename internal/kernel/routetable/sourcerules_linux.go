@@ -84,7 +84,8 @@ func sourceRoutes(network netip.Prefix, link netdev.Link, rules []netlink.Rule, 
 // selectsBySourceOnly reports whether a rule applies to all packets that the node sends from its source addresses.
 func selectsBySourceOnly(rule netlink.Rule) bool {
 	byPacket := rule.Dst != nil || rule.Tos != 0 || rule.IPProto != 0 || rule.Sport != nil || rule.Dport != nil
-	byOrigin := rule.Mark != 0 || rule.UIDRange != nil || rule.OifName != "" || rule.IifName != "" && rule.IifName != "lo"
+	onlyForwarded := rule.IifName != "" && rule.IifName != "lo"
+	byOrigin := rule.Mark != 0 || rule.UIDRange != nil || rule.OifName != "" || onlyForwarded
 	return !byPacket && !byOrigin && !rule.Invert && rule.SuppressPrefixlen < 0
 }
 
@@ -100,7 +101,8 @@ func sourceOfRule(rule netlink.Rule) netip.Prefix {
 // defaultRoutesOf returns the default routes of a table that have the lowest metric. The kernel lists those first.
 func defaultRoutesOf(table int, routes []netlink.Route) (best []netlink.Route) {
 	for _, route := range routes {
-		if route.Table == table && isDefault(route) && (len(best) == 0 || route.Priority == best[0].Priority) {
+		isBackup := len(best) > 0 && route.Priority != best[0].Priority
+		if route.Table == table && isDefault(route) && !isBackup {
 			best = append(best, route)
 		}
 	}

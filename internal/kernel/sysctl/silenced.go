@@ -21,7 +21,7 @@ func (s Tree) Silence(names map[int]string, indexes []int, keep func(name string
 	}
 	for index, before := range file.Silenced {
 		name, exists := names[index]
-		if exists && (slices.Contains(indexes, index) || keep(name)) {
+		if exists && keep(name) {
 			silenced[index] = name
 		}
 		if err := s.followSilenced(index, before, name, silenced[index] != ""); err != nil {
