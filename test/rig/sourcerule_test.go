@@ -68,7 +68,9 @@ iifname "eth0.40" ip saddr 192.168.11.200 drop; }; }'`)
 
 func joinVLAN40(t *testing.T, node *rigtest.Node) {
 	t.Helper()
-	ipOn(t, node.Name, addVLAN40)
+	// The client must be behind the default route, because more specific routes of the main table apply to replies too.
+	ipOn(t, node.Name, "route delete 192.168.12.0/24", "route replace default via 192.168.11.1",
+		"route delete fd00:12::/64", "route add default via fd00:11::1", addVLAN40)
 	rigtest.Sh(t, node.Name, strings.Join([]string{
 		"ip route add 192.168.40.0/24 dev eth0.40", "ip route add fd00:40::/64 dev eth0.40",
 		"ip route add default via 192.168.40.1 dev eth0.40 onlink table 40", "ip rule add from 192.168.40.0/24 table 40",
