@@ -20,8 +20,8 @@ type LastHop struct {
 	// Tunneled maps the VIPs that arrive through a tunnel, because the node is behind a router, to
 	// their TCP MSS.
 	Tunneled map[netip.Addr]uint16
-	// Returning are the sorted interfaces whose connections get ReplyMark, so that replies leave on
-	// the same interface.
+	// Returning are the interfaces whose connections get ReplyMark, so that replies leave on
+	// the same interface. Those with an address of the node come first.
 	Returning []string
 	// Uplinks are the sorted interfaces on the directors' networks.
 	Uplinks []string
@@ -135,6 +135,9 @@ type Backends struct {
 	// OwnReplyMark is the mark for connections that arrive on OwnPodsEnd: the one that they would get if another
 	// director had sent them. It is 0 if their replies need none.
 	OwnReplyMark uint32
+	// VIPReplyMark replaces it, and applies to connections from any interface, if the VIP's network is unnumbered and has a
+	// return route. Directors cannot send to the node on that network.
+	VIPReplyMark uint32
 }
 
 // Bypass describes the clients that a pod would answer on a second interface, where the node cannot translate the replies.
@@ -187,7 +190,7 @@ func (b Backends) Equal(other Backends) bool {
 		b.Diverted == other.Diverted && slices.Equal(b.Remote, other.Remote) && slices.Equal(b.Masqueraded, other.Masqueraded) &&
 		slices.Equal(b.Pods, other.Pods) && slices.Equal(b.Failed, other.Failed) && slices.Equal(b.Refused, other.Refused) &&
 		b.Node == other.Node && b.LeftToProxy == other.LeftToProxy && b.OwnReplyMark == other.OwnReplyMark &&
-		slices.Equal(b.Bypasses, other.Bypasses) && b.Closed == other.Closed
+		slices.Equal(b.Bypasses, other.Bypasses) && b.Closed == other.Closed && b.VIPReplyMark == other.VIPReplyMark
 }
 
 // A director reaches the pods of its own node through a veth pair. Packets sent on OwnPodsLink

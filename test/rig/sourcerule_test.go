@@ -75,6 +75,8 @@ func joinVLAN40(t *testing.T, node *rigtest.Node) {
 		"ip route add 192.168.40.0/24 dev eth0.40", "ip route add fd00:40::/64 dev eth0.40",
 		"ip route add default via 192.168.40.1 dev eth0.40 onlink table 40", "ip rule add from 192.168.40.0/24 table 40",
 		"ip -6 route add default via fd00:40::1 dev eth0.40 table 40", "ip -6 rule add from fd00:40::/64 table 40",
+		// A director's processes connect from an IPv6 VIP itself, so that rule alone would send them to the router.
+		"ip -6 rule add from fd00:40::/64 table main suppress_prefixlength 0",
 	}, " && "))
 }
 

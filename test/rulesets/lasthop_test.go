@@ -131,6 +131,7 @@ func drawLastHop(t *rapid.T) netstate.LastHop {
 
 func drawBackends(t *rapid.T, vip netip.Addr, port uint16) netstate.Backends {
 	b := netstate.Backends{Stateless: sometimes(t, "stateless"), OwnReplyMark: oneOf[uint32](t, "own mark", 0, netstate.ReplyMark)}
+	b.VIPReplyMark = oneOf[uint32](t, "VIP mark", 0, netstate.ReplyMark|1)
 	for _, n := range oneOf(t, "pods", []int{1}, []int{2}, []int{1, 2}, []int{2, 3}) {
 		b.Pods = append(b.Pods, netstate.Backend{Addr: hostFor(vip, n), Port: port, Weight: oneOf[uint32](t, "weight", 1, 2)})
 	}

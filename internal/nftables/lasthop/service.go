@@ -50,6 +50,9 @@ func admissionRules(f nft.Family, backends netstate.Backends) []nft.Rule {
 		// A reset would fail the client, whereas a director can send its retransmission to another node.
 		rules = append(rules, nft.NewRule("the pods fail their checks", nft.Drop()))
 	}
+	if mark := backends.VIPReplyMark; mark != 0 {
+		return append(rules, nft.NewRule("replies follow the rule for the VIP", setConnectionMark(mark)))
+	}
 	if mark := backends.OwnReplyMark; mark != 0 {
 		rules = append(rules, nft.NewRule("replies need the VIP's interface", nft.IIFName.Is(netstate.OwnPodsEnd), setConnectionMark(mark)))
 	}
