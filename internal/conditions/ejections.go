@@ -5,7 +5,9 @@ import (
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 const ejectedPrefix = "ejected: new connections and a probe failed: "
@@ -15,6 +17,14 @@ func EjectedReason(cause string) string { return ejectedPrefix + cause }
 
 func isEjected(server v1alpha1.RealServerStatus) bool {
 	return strings.HasPrefix(server.Reason, ejectedPrefix)
+}
+
+// EjectedHosts returns the hosts with direct routing that get no connections because they are ejected.
+func EjectedHosts(servers []telemetry.Server) []telemetry.Server {
+	return slices.DeleteFunc(slices.Clone(servers), func(s telemetry.Server) bool {
+		isHost := s.Method == netstate.DR.String() && s.Pod == ""
+		return !isHost || s.Weight > 0 || !strings.HasPrefix(s.Reason, ejectedPrefix)
+	})
 }
 
 // serversEjected returns one event for the newly ejected servers, if there are any.

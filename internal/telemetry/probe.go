@@ -44,7 +44,7 @@ type Probe struct {
 	Interfaces map[string][]string `json:"interfaces,omitempty"`
 	// ReversePath is the director's own filter that drops traffic of the target.
 	ReversePath Filter `json:"reversePath,omitzero"`
-	// Servers covers those that get new connections.
+	// Servers covers those that get new connections, and ejected hosts with direct routing.
 	Servers []ServerProbe `json:"servers,omitempty"`
 	// ForwardingDisabled is set by an agent whose node does not forward the VIP's address family.
 	ForwardingDisabled bool `json:"forwardingDisabled,omitempty"`

@@ -162,6 +162,7 @@ func (e *evidence) directServers() finding {
 			plausible++
 		}
 	}
+	problems = append(problems, e.ejectedAtVIP()...)
 	switch {
 	case len(problems) > 0:
 		return firstOf(problems)
@@ -175,6 +176,20 @@ func (e *evidence) directServers() finding {
 	default:
 		return found(OK, "%d of %d servers accept a connection, and none answers ARP or NDP for the VIP", accepting, len(servers))
 	}
+}
+
+// ejectedAtVIP returns the faults of the ejected hosts that fail only for the VIP. Unlike a host that is down,
+// such a host passes its health checks, and may get clients again without a repair.
+func (e *evidence) ejectedAtVIP() (problems []finding) {
+	hosts := conditions.EjectedHosts(e.port.Servers)
+	for i := range hosts {
+		probe := e.probed(hosts[i].Address)
+		f, broken := e.brokenServer(&hosts[i], probe)
+		if broken && (probe.Direct == telemetry.Accepted || f.problem.Cause == CauseVIPMissing) {
+			problems = append(problems, f.with("it is ejected, so the other servers get its connections for now"))
+		}
+	}
+	return problems
 }
 
 // firstOf returns the first failure, with the summaries of the others as details.

@@ -93,3 +93,23 @@ func TestDrainNeedsAnotherServer(t *testing.T) {
 		},
 	})
 }
+
+func TestEjectionHidesNoFaultOfTheVIP(t *testing.T) {
+	ejected := func(vip, direct telemetry.Reply) []change {
+		return []change{func(s *site) {
+			host := netip.MustParseAddrPort("192.0.2.8:80")
+			s.ports["a"].Servers = append(s.ports["a"].Servers, telemetry.Server{
+				Kind: telemetry.RealServer, Address: host, Method: "DR", State: "Down", Reason: conditions.EjectedReason("no answer"),
+			})
+			s.probes["a"].Servers = append(s.probes["a"].Servers, telemetry.ServerProbe{Address: host, MAC: "mac-8", VIP: vip, Direct: direct})
+		}}
+	}
+	const addVIP = "ip address add 192.0.2.1/32 dev lo"
+	wantResults(t, []siteCase{
+		{name: "the host ignores the VIP", changes: ejected(telemetry.Silent, telemetry.Accepted), wantCause: "VIPMissing", wantText: addVIP},
+		{name: "the host routes it back", changes: ejected(telemetry.RoutedBack, telemetry.Refused), wantCause: "VIPMissing", wantText: addVIP},
+		{name: "the program listens elsewhere", changes: ejected(telemetry.Refused, telemetry.Accepted), wantCause: "NotListeningOnVIP"},
+		{name: "the program has stopped", changes: ejected(telemetry.Refused, telemetry.Refused), wantStatus: OK},
+		{name: "the host is repaired", changes: ejected(telemetry.Accepted, telemetry.Accepted), wantStatus: OK},
+	})
+}

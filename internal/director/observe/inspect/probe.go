@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/vipcheck"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
@@ -36,8 +37,7 @@ func (i *Inspector) Probe(ctx context.Context, port telemetry.Port, senders tele
 	if !ready {
 		return result, errors.New("the announcement interface is not ready")
 	}
-	servers := slices.DeleteFunc(slices.Clone(port.Servers), func(s telemetry.Server) bool { return s.Weight == 0 || s.Via.IsValid() })
-	servers = servers[:min(len(servers), telemetry.MaxProbedServers)]
+	servers := serversToProbe(port.Servers)
 	if err := p.resolve(ctx, servers); err != nil {
 		return result, err
 	}
@@ -73,6 +73,13 @@ func (i *Inspector) Probe(ctx context.Context, port telemetry.Port, senders tele
 		result.Servers[n].OnLink = onLink[destination]
 	}
 	return result, errors.Join(err, ctx.Err())
+}
+
+// serversToProbe returns the destinations that get new connections, and then the ejected hosts, which may lack the VIP.
+func serversToProbe(all []telemetry.Server) []telemetry.Server {
+	serving := slices.DeleteFunc(slices.Clone(all), func(s telemetry.Server) bool { return s.Weight == 0 || s.Via.IsValid() })
+	servers := slices.Concat(serving, conditions.EjectedHosts(all))
+	return servers[:min(len(servers), telemetry.MaxProbedServers)]
 }
 
 // interfacesByMAC has several names for an address that a bond, a bridge or a VLAN shares with its devices.

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/vipcheck"
 	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -57,5 +58,16 @@ func TestFirewallIsEvaluatedForSendersOfTheFamily(t *testing.T) {
 		if forUnknown, bySource := p.firewall(t.Context()); forUnknown == nil || len(bySource) != want {
 			t.Errorf("with the client %q: got %v and %v, want a chain and %d senders", addr, forUnknown, bySource, want)
 		}
+	}
+}
+
+func TestEjectedHostsAreProbedLast(t *testing.T) {
+	ejected := conditions.EjectedReason("no answer")
+	got := serversToProbe([]telemetry.Server{
+		{Method: "DR", Reason: ejected}, {Method: "NAT", Reason: ejected}, {Method: "DR", Reason: ejected, Pod: "web-1"},
+		{Method: "DR", Reason: "drained"}, {Method: "DR", Weight: 1},
+	})
+	if len(got) != 2 || got[0].Weight != 1 || got[1].Reason != ejected {
+		t.Errorf("got %+v, want the server in service and the ejected host with direct routing", got)
 	}
 }
