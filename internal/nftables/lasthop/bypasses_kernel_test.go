@@ -155,6 +155,11 @@ func TestPodWithASecondInterfaceIsServedOverALinkWithoutAddress(t *testing.T) {
 			s.wantSeenAs(t, s.neighborNS, addrOf(a.neighbor).String(), "80", standIn)
 			s.wantSeenAs(t, s.nodeNS, addrOf(a.node).String(), "80", standIn)
 			s.wantSeenAs(t, s.neighborNS, a.distant, "80", a.distant)
+
+			// Multus also reports a default route that comes after the one of the pod network, and so is not used.
+			s.apply(t, fmt.Sprintf(`{"ips": [%q], "gateway": ["<nil>"]}`, addrOf(a.net1)))
+			s.wantSeenAs(t, s.neighborNS, addrOf(a.neighbor).String(), "80", standIn)
+			s.wantSeenAs(t, s.neighborNS, a.distant, "80", standIn)
 		})
 	}
 }

@@ -92,14 +92,13 @@ type Node struct {
 // Bypasses returns the clients that a pod would answer on a secondary interface, if they connect to its address on the
 // pod network. The result is sorted.
 func Bypasses(annotation string, pod netip.Addr, node Node) (bypasses []netstate.Bypass) {
+	hasGateway := false
 	for _, a := range parse(annotation) {
 		for _, network := range node.Networks {
 			if a.addr.Is4() != pod.Is4() || !network.Contains(a.addr) || network.Contains(pod) {
 				continue
 			}
-			if a.hasGateway {
-				return []netstate.Bypass{{Pod: pod, Clients: netip.PrefixFrom(pod, 0).Masked()}}
-			}
+			hasGateway = hasGateway || a.hasGateway
 			bypasses = append(bypasses, netstate.Bypass{Pod: pod, Clients: network.Masked()})
 		}
 	}
@@ -108,12 +107,16 @@ func Bypasses(annotation string, pod netip.Addr, node Node) (bypasses []netstate
 	}
 	// If the node's end of the pod's link has no address, as with Calico, masquerading takes one of another interface. The pod
 	// may answer that on its secondary interface too, and a macvlan interface cannot reach its own node. The pod's default route
-	// does lead to the node, so an address that no network contains works.
+	// usually leads to the node, even if that interface adds a second one, so an address that no network contains works.
 	source := node.SourceFor(pod)
 	if slices.ContainsFunc(bypasses, func(b netstate.Bypass) bool { return b.Clients.Contains(source) }) {
 		for i := range bypasses {
 			bypasses[i].Source = netstate.DeliveryAddress(source)
 		}
+	}
+	if hasGateway {
+		bypasses[0].Clients = netip.PrefixFrom(pod, 0).Masked()
+		return bypasses[:1]
 	}
 	slices.SortFunc(bypasses, netstate.Bypass.Compare)
 	return slices.Compact(bypasses)

@@ -33,6 +33,7 @@ func TestBypasses(t *testing.T) {
 		"a gateway without address":   {status(onLAN + `, "gateway": ["<nil>"]`), pod4, bridge4, "0.0.0.0/0"},
 		"a gateway of another family": {status(onLAN + `, "gateway": ["192.168.11.1"]`), pod6, bridge6, "fd00:11::/64"},
 		"a link without an address":   {status(onLAN), pod4, "192.168.11.31", "192.168.11.0/24 as 240.168.11.31"},
+		"the same with a gateway":     {status(onLAN + `, "gateway": ["<nil>"]`), pod4, "192.168.11.31", "0.0.0.0/0 as 240.168.11.31"},
 		"the same with IPv6":          {status(onLAN), pod6, "fd00:11::31", "fd00:11::/64 as 100::31"},
 		"the node's storage network":  {status(`"ips": ["10.99.0.77"]`), pod4, "192.168.11.31", "10.99.0.0/24"},
 		"two networks":                {status(`"ips": ["192.168.11.77", "10.99.0.77"]`), pod4, bridge4, "10.99.0.0/24, 192.168.11.0/24"},
