@@ -32,6 +32,8 @@ type AgentView struct {
 	// InServiceSince is that of the previous nodeplan.Plan, or nil after a restart.
 	InServiceSince map[netstate.DestinationKey]time.Time
 	Now            time.Time
+	// Passed is that of the previous nodeplan.Plan.
+	Passed map[nodeplan.Member]struct{}
 	// Remote are ready endpoints on other nodes, by Service. The list may be incomplete.
 	Remote map[types.NamespacedName][]endpointslice.Endpoint
 	// TracksReplies reports whether the replies of a pod on the directors' network pass through the
@@ -150,6 +152,10 @@ func (v *AgentView) addPods(
 			Rank: c.rank(), Health: v.watch(result, c, checks), Unready: c.unready != "", Terminating: c.terminating != "",
 			KeepsOpen: c.keepsOpen || c.weight == 0 || c.admin.State == v1alpha1.RealServerDrained,
 			KeepsUDP:  c.keepsUDPFlows(vs),
+		}
+		member := nodeplan.Member{Service: service.Key, Pod: c.uid}
+		if _, before := v.Passed[member]; before || pod.Health == health.Up {
+			result.Passed[member], pod.Passed = struct{}{}, true
 		}
 		if !equalWeights {
 			pod.Weight = v.weight(c.weight, checks)

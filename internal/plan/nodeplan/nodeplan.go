@@ -38,10 +38,18 @@ type Plan struct {
 	Probes map[health.Probe]string
 	// InServiceSince holds the time at which each serving pod first got new connections.
 	InServiceSince map[netstate.DestinationKey]time.Time
+	// Passed is the set of pods that have passed the checks of a service at any time since the agent started.
+	Passed map[Member]struct{}
 	// Ejectable lists, for the address and port of a pod, the services that can eject it.
 	Ejectable map[netip.AddrPort][]ejection.Service
 	// Next is the delay until the next slow start step, or 0.
 	Next time.Duration
+}
+
+// Member is a pod of one service. It has no address, because a pod in the host network inherits that of its predecessor.
+type Member struct {
+	Service netstate.ServiceKey
+	Pod     types.UID
 }
 
 // Endpoint names a pod and the objects that select it.
@@ -67,6 +75,7 @@ func New() Plan {
 		Probes:         map[health.Probe]string{},
 		Ejectable:      map[netip.AddrPort][]ejection.Service{},
 		InServiceSince: map[netstate.DestinationKey]time.Time{},
+		Passed:         map[Member]struct{}{},
 	}
 }
 
@@ -82,6 +91,7 @@ func (p *Plan) Add(other Plan) {
 	maps.Copy(p.ReachedAt, other.ReachedAt)
 	maps.Copy(p.Probes, other.Probes)
 	maps.Copy(p.InServiceSince, other.InServiceSince)
+	maps.Copy(p.Passed, other.Passed)
 	for pod, services := range other.Ejectable {
 		p.Ejectable[pod] = append(p.Ejectable[pod], services...)
 	}
@@ -139,6 +149,8 @@ type Pod struct {
 	Rank   Rank
 	Health health.Status
 	Checks []health.Probe
+	// Passed means that the pod is in Plan.Passed.
+	Passed bool
 	// Unready and Terminating are the pod's Kubernetes state.
 	Unready, Terminating bool
 	// KeepsOpen means that an unready pod keeps its open connections.
@@ -255,12 +267,14 @@ func (s *Service) outlastsFailure() bool {
 // closed reports whether the node must drop new connections instead of passing them to a pod that fails a check.
 // A client that was reset reconnects at once, possibly before the directors have noticed the failure. If they
 // then keep the node's connections, nothing would end the new one.
+//
+// A pod that has never passed does not count. It is starting, and the directors may see it pass before the agent does.
 func (s *Service) closed(best Rank) bool {
 	policy := &s.VirtualServer.Policy
 	if best < Idle || !s.outlastsFailure() || policy.Quiesce || policy.Overrule {
 		return false
 	}
-	return slices.ContainsFunc(s.Pods, func(pod Pod) bool { return pod.Health == health.Down })
+	return slices.ContainsFunc(s.Pods, func(pod Pod) bool { return pod.Health == health.Down && pod.Passed })
 }
 
 // failed returns the sorted pods whose open connections must be reset.

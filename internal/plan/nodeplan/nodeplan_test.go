@@ -57,7 +57,7 @@ func TestAddService(t *testing.T) {
 }
 
 func TestMaglevResetsOnlyPodsThatFailACheck(t *testing.T) {
-	up, down, unready := Pod{Health: health.Up}, Pod{Health: health.Down}, Pod{Rank: Idle, Health: health.Up, Unready: true}
+	up, down, unready := Pod{Health: health.Up}, Pod{Health: health.Down, Passed: true}, Pod{Rank: Idle, Health: health.Up, Unready: true}
 	for name, tc := range map[string]struct {
 		service Service
 		want    string
