@@ -44,7 +44,6 @@ func TestSwitchover(t *testing.T) {
 	t.Run("without BGP", func(t *testing.T) {
 		r := rigtest.New(t, allowServices)
 		s := newDatabaseSite(t, r, r.AddDirector(t), "192.168.11.201", v1alpha1.SchedulerWeightedRoundRobin)
-		s.unnotified = "beside-db-b" // A director sends none to its own masqueraded pod when it removes the server.
 		s.switchOver(t, "db-a", "db-b")
 		s.switchOver(t, "db-b", "db-a")
 		s.blockProbes(t, "db-a")
@@ -57,8 +56,6 @@ type databaseSite struct {
 	vip     string
 	clients []string
 	primary *network.Process
-	// unnotified is a client whose connections may end without a reset.
-	unnotified string
 }
 
 func newDatabaseSite(t *testing.T, r *rigtest.Rig, director *rigtest.Node, vip string, scheduler v1alpha1.Scheduler) *databaseSite {
@@ -158,7 +155,7 @@ func (s *databaseSite) switchOver(t *testing.T, from, to string) {
 		for host, held := range connections {
 			if failures := held.Probe(2 * time.Second); len(failures) == 0 {
 				t.Errorf("%s still answers the %s connection of %s", held.Servers[0], kind, host)
-			} else if host != s.unnotified && !strings.Contains(failures[0].Error(), "reset") {
+			} else if !strings.Contains(failures[0].Error(), "reset") {
 				t.Errorf("the %s connection of %s ends with %v, want a reset", kind, host, failures[0])
 			}
 		}

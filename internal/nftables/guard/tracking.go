@@ -29,7 +29,7 @@ func addTracking(t *nft.Table, s Settings) {
 	t.Chains = append(t.Chains, refusalSample())
 	in.Add(nft.NewRule("the remaining packets", classifyChain.Goto()))
 	t.AddChain(inetTable(), classifyChain, preroutingRules(localClients)...)
-	out.Add(outputRules(localClients && s.Features.Has(Translated))...)
+	out.Add(outputRules(localClients, localClients && s.Features.Has(Translated))...)
 	t.Chains = append(t.Chains, in, out)
 	for _, f := range nft.Families {
 		t.AddChain(inetTable(), toVIPChain.For(f), toVIPRules(f, s)...)
@@ -103,7 +103,7 @@ func toVIPRules(f nft.Family, s Settings) []nft.Rule {
 func enforceSourceRanges(f nft.Family) nft.Rule { return f.Rule("source ranges", checkSourceRanges(f)) }
 
 // outputRules untrack the host's packets from a VIP, and pass those for a VIP to toVIPOutRules.
-func outputRules(masquerades bool) []nft.Rule {
+func outputRules(localClients, masquerades bool) []nft.Rule {
 	var rules []nft.Rule
 	for _, f := range nft.Families {
 		if masquerades {
@@ -112,8 +112,13 @@ func outputRules(masquerades bool) []nft.Rule {
 		rules = append(rules,
 			// A tunnel packet is a new one, and is tracked.
 			nft.NewRule("tunneled for a client, IPv"+f.Version, f.EncapsulatesVIP(), nft.Not(nft.IsTagged()), handshakes.Chain.Jump()),
-			f.Rule("to a VIP", f.ToVIP(), toVIPOutChain.For(f).Goto()),
-			f.Rule("untracked from a VIP", f.FromVIP(), nft.NoTrack()))
+			f.Rule("to a VIP", f.ToVIP(), toVIPOutChain.For(f).Goto()))
+		if localClients {
+			// The node sends the reset for a masqueraded pod to its own address, and only conntrack can restore the pod's.
+			isReset := nft.All(nft.IsTCP(), nft.TCPFlagsAre(nft.TCPRST, nft.TCPRST))
+			rules = append(rules, f.Rule("resets for local clients", leavesByLoopback(), f.FromVIP(), isReset, nft.Accept()))
+		}
+		rules = append(rules, f.Rule("untracked from a VIP", f.FromVIP(), nft.NoTrack()))
 	}
 	// The packet is encapsulated by now, and its outer header must not be modified.
 	return append(rules, nft.NewRule("tunneled for a local client", nft.IsFromLocalClient(), nft.ClearTag()))
