@@ -48,9 +48,9 @@ type Client struct {
 	prepareMu sync.Mutex
 	// prepared is the argument of the last Prepare, if that succeeded.
 	prepared *netstate.Node
-	// silenced are the interfaces that silenceOtherLinks has chosen.
-	silenced    []string
-	answeredARP atomic.Bool
+	// silenced and macvlans are the interfaces that silenceOtherLinks has chosen. No interface is in both.
+	silenced, macvlans []string
+	answeredARP        atomic.Bool
 }
 
 // New opens a namespace without changing it. IPVS need not be loaded yet.

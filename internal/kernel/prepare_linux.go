@@ -63,7 +63,7 @@ func (c *Client) Prepare(ctx context.Context, node netstate.Node) error {
 	if err := c.FailStatic().retain(*c.uplinks.Load()...); err != nil {
 		return err
 	}
-	if err := c.silenceOtherLinks(ctx); err != nil {
+	if err := c.silenceOtherLinks(ctx, node.Lone); err != nil {
 		return err
 	}
 	if err := c.applySettings(ctx, node, nil); err != nil {
@@ -151,7 +151,7 @@ func (c *Client) Restore(ctx context.Context) error {
 		return fmt.Errorf("deleting the routes to nodes: %w", err)
 	}
 	c.uplinks.Store(nil)
-	c.silenced = nil
+	c.silenced, c.macvlans = nil, nil
 	// A VIP without the guard would expose the node's own ports, so the guard goes after the VIPs.
 	if err := c.Guard.remove(ctx); err != nil {
 		return err

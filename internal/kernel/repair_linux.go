@@ -44,7 +44,7 @@ func (c *Client) applySettings(ctx context.Context, node netstate.Node, repaired
 	s.OnSet = repaired
 	links := slices.Compact(slices.Sorted(slices.Values(slices.Concat(node.Links, node.Secondary))))
 	err := c.ns.Run(ctx, func() error {
-		for _, link := range slices.Concat(*c.uplinks.Load(), c.silenced) {
+		for _, link := range slices.Concat(*c.uplinks.Load(), c.silenced, c.macvlans) {
 			c.noteAnswers(ctx, link)
 		}
 		for _, link := range *c.uplinks.Load() {
@@ -57,6 +57,7 @@ func (c *Client) applySettings(ctx context.Context, node netstate.Node, repaired
 			s.PreparePersistence(node.KeepTemplates),
 			s.InheritIPv6(*c.uplinks.Load(), netstate.DummyLink),
 			s.PrepareSecondary(slices.Concat(node.Secondary, c.silenced)),
+			s.PrepareMacvlans(c.macvlans),
 			s.PrepareLinks(node.Interface, links),
 			s.PrepareSloppy(node.Sloppy))
 	})

@@ -2,6 +2,7 @@ package kernel
 
 import (
 	"context"
+	"errors"
 	"slices"
 )
 
@@ -14,28 +15,45 @@ func (c *Client) SilenceOtherLinks(ctx context.Context) error {
 	if c.prepared == nil {
 		return nil
 	}
-	return c.silenceOtherLinks(ctx)
+	return c.silenceOtherLinks(ctx, c.prepared.Lone)
 }
 
-func (c *Client) silenceOtherLinks(ctx context.Context) error {
+func (c *Client) silenceOtherLinks(ctx context.Context, lone bool) error {
 	all, err := c.Links.Interfaces(ctx)
 	if err != nil {
 		return err
 	}
 	names := make(map[int]string, len(all))
+	isMacvlan := map[string]bool{}
+	uplinks := *c.uplinks.Load()
 	for _, link := range all {
 		names[link.Index] = link.Name
+		isMacvlan[link.Name] = link.Macvlan && !slices.Contains(uplinks, link.Name)
 	}
-	uplinks := *c.uplinks.Load()
 	beside, complete := all.Beside(uplinks)
+	if lone {
+		// Macvlan pods cannot hear the announcement interface, so only these answers lead them to the VIPs.
+		beside = slices.DeleteFunc(beside, func(index int) bool { return isMacvlan[names[index]] })
+	}
 	// An announcement interface may lose its address with its carrier. The second one must then stay silent.
 	keep := func(name string) bool { return !complete || slices.Contains(uplinks, name) }
-	return c.ns.Run(ctx, func() (err error) {
+	return c.ns.Run(ctx, func() error {
 		for _, index := range beside {
 			c.noteAnswers(ctx, names[index])
 		}
-		c.silenced, err = c.sysctls.Silence(names, beside, keep)
-		return err
+		links, err := c.sysctls.TrackSilenced(names, beside, keep)
+		if err != nil {
+			return err
+		}
+		c.silenced, c.macvlans = nil, nil
+		for _, link := range links {
+			if isMacvlan[link] {
+				c.macvlans = append(c.macvlans, link)
+			} else {
+				c.silenced = append(c.silenced, link)
+			}
+		}
+		return errors.Join(c.sysctls.PrepareSecondary(c.silenced), c.sysctls.PrepareMacvlans(c.macvlans))
 	})
 }
 

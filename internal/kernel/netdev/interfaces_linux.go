@@ -19,6 +19,8 @@ type Interface struct {
 	AnswersARP bool
 	// Physical is true for a network adapter, and for a bond, bridge, VLAN or macvlan on one.
 	Physical bool
+	// Macvlan is true for a macvlan or ipvlan interface, through which containers on the same parent reach the node.
+	Macvlan bool
 	// Networks are its IPv4 addresses, or its link routes if it has none. They omit VIPs and link-local addresses.
 	Networks []netip.Prefix
 	// InUse means that it has such an address, or carries a route.
@@ -85,6 +87,7 @@ func describe(links []netlink.Link, addresses map[int][]netip.Prefix, routes []n
 		all = append(all, Interface{
 			Index: attrs.Index, Name: attrs.Name, AnswersARP: usesARP(attrs) && attrs.MasterIndex == 0,
 			Physical: physical[attrs.Index], Networks: networks, InUse: len(networks) > 0 || routed[attrs.Index],
+			Macvlan: link.Type() == "macvlan" || link.Type() == "ipvlan",
 		})
 	}
 	return all
