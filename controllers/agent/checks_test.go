@@ -3,6 +3,7 @@ package agent
 import (
 	"testing"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 )
 
@@ -22,6 +23,30 @@ func TestOnlyStartupProbesArePresumedUp(t *testing.T) {
 	} {
 		if got := checks.status(test.probe, test.report); got != test.want {
 			t.Errorf("%s: status() = %v, want %v", name, got, test.want)
+		}
+	}
+}
+
+// A pod may refuse only its agent's probes. Directors then keep using it, so drops would never end.
+func TestRestartClosesNoServiceWhosePodHasNeverPassed(t *testing.T) {
+	vs := selectorServer("web", "web", "192.0.2.1")
+	vs.Spec.Scheduler, vs.Spec.HealthChecks = v1alpha1.SchedulerMaglevHashing, []v1alpha1.HealthCheck{{Name: "tcp"}}
+	f, h := routedFixtureWith(t, vs, pod("web", "web"))
+	checks := &fakeHealth{statuses: map[string]health.Status{}}
+	f.controller.Forwarder.Health = checks
+	for i, step := range []struct {
+		status health.Status
+		closed bool
+	}{{health.Unknown, false}, {health.Down, false}, {health.Up, false}, {health.Down, true}} {
+		checks.statuses["10.1.0.1"] = step.status
+		f.reconcileAfter(0)
+		if len(h.last.Services) == 0 {
+			t.Fatalf("step %d: the node has no service", i)
+		}
+		for _, got := range h.last.Services {
+			if got.Closed != step.closed {
+				t.Errorf("step %d: Closed = %t, want %t", i, got.Closed, step.closed)
+			}
 		}
 	}
 }

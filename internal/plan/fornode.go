@@ -25,6 +25,8 @@ type AgentView struct {
 	// Addresses are the node's own addresses.
 	Addresses []netip.Addr
 	Health    func(health.Probe) health.Status
+	// Reported is Health without the presumption that a pod is up after a restart. If it is nil, Health is used.
+	Reported func(health.Probe) health.Status
 	// Answer returns the last successful response to a check. It may be nil.
 	Answer func(health.Probe) health.Feedback
 	// Ejected returns the ejected pods of a VIP. It may be nil.
@@ -154,7 +156,7 @@ func (v *AgentView) addPods(
 			KeepsUDP:  c.keepsUDPFlows(vs),
 		}
 		member := nodeplan.Member{Service: service.Key, Pod: c.uid}
-		if _, before := v.Passed[member]; before || pod.Health == health.Up {
+		if _, before := v.Passed[member]; before || v.passes(checks) {
 			result.Passed[member], pod.Passed = struct{}{}, true
 		}
 		if !equalWeights {
@@ -179,6 +181,16 @@ func (v *AgentView) watch(result *nodeplan.Plan, c *candidate, checks []Check) h
 		return health.Up
 	}
 	return status
+}
+
+// passes reports whether all checks have succeeded. A pod that only counts as up does not pass.
+func (v *AgentView) passes(checks []Check) bool {
+	statusOf := v.Reported
+	if statusOf == nil {
+		statusOf = v.Health
+	}
+	status, _ := CombinedHealth(checks, statusOf)
+	return status == health.Up
 }
 
 // weight returns the weight that a pod reported, or else the configured one. A reported 0 becomes
