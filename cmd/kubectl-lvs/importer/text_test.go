@@ -114,6 +114,8 @@ func TestUnreadableTextNamesItsCauseAndLine(t *testing.T) {
 		{"no-break space after a key", addressPool + "  autoAssign:\u00a0false\n", `f: line 6: .*typographic`},
 		{"typographic quotes", strings.Replace(addressPool, "IPAddressPool", "“IPAddressPool”", 1), `f: line 2: .*typographic`},
 		{"typographic quotes in a list", addressPool + "  serviceAllocation:\n    namespaces:\n    - “web”\n", `f: line 8: .*typographic`},
+		{"typographic key in a ConfigMap", kubeVIP("svc_enable=true") + namedConfigMap("kubevip", globalRange+", “range-shop”: 10.0.1.1-10.0.1.5"), `typographic`},
+		{"typographic key of an annotation", addressPool + loadBalancer("“metallb.io/address-pool”: a", ""), `f: line 9: .*typographic`},
 		{"typographic JSON", `{“apiVersion”: “metallb.io/v1beta1”, “kind”: “IPAddressPool”}`, `f: line 1: .*typographic`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -41,20 +41,22 @@ var (
 )
 
 // checkSyntax rejects such text. It is valid YAML, so the import would ignore a field or misread its value.
-func checkSyntax(node *yaml.Node) error {
+// If hasFreeText is true, only the keys of the node are checked.
+func checkSyntax(node *yaml.Node, hasFreeText bool) error {
 	for i, child := range node.Content {
-		mistyped := mistypedValue
-		if node.Kind == yaml.MappingNode {
-			if i%2 == 0 {
-				mistyped = mistypedKey
-			} else if key := node.Content[i-1].Value; key == "annotations" || key == "data" {
-				continue // Annotations and the data of a ConfigMap hold free text.
-			}
+		mistyped, key := mistypedValue, ""
+		switch isMapping := node.Kind == yaml.MappingNode; {
+		case isMapping && i%2 == 0:
+			mistyped = mistypedKey
+		case hasFreeText:
+			continue
+		case isMapping:
+			key = node.Content[i-1].Value
 		}
 		if child.Style == 0 && mistyped.MatchString(child.Value) {
 			return fmt.Errorf("line %d: %s", child.Line, retype)
 		}
-		if err := checkSyntax(child); err != nil {
+		if err := checkSyntax(child, key == "annotations" || key == "data"); err != nil {
 			return err
 		}
 	}
