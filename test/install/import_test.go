@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
@@ -40,6 +41,10 @@ func TestImportedValues(t *testing.T) {
 			delete(got.NodeSelector.MatchLabels, "lvs-operator.io/director")
 			if len(got.NodeSelector.MatchLabels) == 0 {
 				got.NodeSelector.MatchLabels = nil
+			}
+			// The chart renders the default that the API server would otherwise add.
+			if want.IPVS.TCPTimeout.Duration == 0 {
+				want.IPVS.TCPTimeout.Duration = 3 * time.Hour
 			}
 			if diff := cmp.Diff(want, got); diff != "" {
 				t.Errorf("(-imported +rendered):\n%s", diff)
