@@ -64,8 +64,11 @@ func TestFirewallIsEvaluatedForSendersOfTheFamily(t *testing.T) {
 func TestEjectedHostsAreProbedLast(t *testing.T) {
 	ejected := conditions.EjectedReason("no answer")
 	got := serversToProbe([]telemetry.Server{
-		{Method: "DR", Reason: ejected}, {Method: "NAT", Reason: ejected}, {Method: "DR", Reason: ejected, Pod: "web-1"},
-		{Method: "DR", Reason: "drained"}, {Method: "DR", Weight: 1},
+		{Method: "DR", Reason: ejected},
+		{Method: "NAT", Reason: ejected},
+		{Method: "DR", Reason: ejected, Pod: "web-1"},
+		{Method: "DR", Reason: "drained"},
+		{Method: "DR", Weight: 1},
 	})
 	if len(got) != 2 || got[0].Weight != 1 || got[1].Reason != ejected {
 		t.Errorf("got %+v, want the server in service and the ejected host with direct routing", got)
