@@ -71,7 +71,8 @@ func (r *Rig) Serve(t *testing.T, servers ...*v1alpha1.VirtualServer) {
 // AddVIP adds a VIP to a host's loopback interface.
 func AddVIP(t *testing.T, host, vip string) {
 	t.Helper()
-	_, err := network.Run(t.Context(), host, "", "ip", "address", "replace", vip, "dev", "lo")
+	// Without nodad, an IPv6 address is briefly tentative even on lo, and a server cannot bind it. IPv4 ignores the flag.
+	_, err := network.Run(t.Context(), host, "", "ip", "address", "replace", vip, "dev", "lo", "nodad")
 	Must(t, err)
 }
 
