@@ -1,6 +1,7 @@
 package tablelimit
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"log/slog"
@@ -8,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -31,6 +33,14 @@ type site struct {
 	err        error
 	caps       budget.Caps
 	counts     int
+	log        bytes.Buffer
+}
+
+// Write receives the Limiter's log.
+func (s *site) Write(line []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.log.Write(line)
 }
 
 func locked[T any](s *site, read func() T) T {
@@ -58,7 +68,7 @@ func (s *site) start(t *testing.T) *site {
 			defer s.mu.Unlock()
 			s.caps = caps
 		},
-		Report: func(int64, int) {}, Log: slog.New(slog.DiscardHandler),
+		Report: func(int64, int) {}, Log: slog.New(slog.NewTextHandler(s, nil)),
 	})
 	go s.limiter.Run(t.Context())
 	return s
@@ -130,6 +140,20 @@ func TestRestartContinuesWithTheCapsInTheKernel(t *testing.T) {
 	})
 }
 
+func TestOnlyAFailedCountIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := (&site{maxEntries: 1000, programmed: true}).start(t)
+		s.after(time.Minute, func() {})
+		if log := locked(s, s.log.String); log != "" {
+			t.Errorf("without a failure, the log has %q", log)
+		}
+		s.after(time.Second, func() { s.maxEntries, s.err = 2000, errors.New("broken") })
+		if log := locked(s, s.log.String); !strings.Contains(log, "error=broken") {
+			t.Errorf("after a failed count, the log has %q", log)
+		}
+	})
+}
+
 func TestReadNode(t *testing.T) {
 	proc := t.TempDir()
 	write := func(name, text string) {
@@ -137,6 +161,9 @@ func TestReadNode(t *testing.T) {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
 			t.Fatal(err)
 		}
+	}
+	if got, err := ReadNode(filepath.Join(proc, "missing")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("without procfs, ReadNode() = %+v, %v; want an error", got, err)
 	}
 	write("meminfo", "MemTotal:        4096 kB\nSUnreclaim:         8 kB\n")
 	want := Node{Memory: 4 << 20, Slab: 8 << 10}
