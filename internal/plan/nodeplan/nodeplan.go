@@ -38,7 +38,7 @@ type Plan struct {
 	Probes map[health.Probe]string
 	// InServiceSince holds the time at which each serving pod first got new connections.
 	InServiceSince map[netstate.DestinationKey]time.Time
-	// Passed is the set of pods that have passed the checks of a service since the agent started, or were initially up.
+	// Passed is the set of pods that have passed the checks of a service since the agent started.
 	Passed map[Member]struct{}
 	// Ejectable lists, for the address and port of a pod, the services that can eject it.
 	Ejectable map[netip.AddrPort][]ejection.Service

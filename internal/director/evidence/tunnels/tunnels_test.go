@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -157,12 +158,15 @@ func TestChecker(t *testing.T) {
 			{length: 20 * second, shared: true, otherIdle: true, onTrial: true},
 			{length: 8 * second, waits: second, shared: true, otherIdle: true, broken: true},
 		},
-		"wlc sends separate scans to the node": {
+		"wlc sends separate scans to the node": slices.Concat([]phase{
 			{length: minute},
 			{length: 2 * second, waits: second, shared: true, otherIdle: true},
 			{length: 30 * second, shared: true, otherIdle: true},
 			{length: 2 * second, waits: second, shared: true, otherIdle: true, onTrial: true},
-		},
+		}, slices.Repeat([]phase{
+			{length: 2 * minute, shared: true, otherIdle: true, onTrial: true},
+			{length: 2 * second, waits: second, shared: true, otherIdle: true, onTrial: true},
+		}, 30)),
 		"a scan or slow pods on all servers": {
 			{length: 2 * second, waits: second, shared: true, otherFails: true},
 			{length: 30 * second, waits: second, shared: true, otherIdle: true, onTrial: true},
