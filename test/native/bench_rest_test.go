@@ -21,6 +21,8 @@ const (
 	restSample = 30 * time.Second
 	// restHeartbeat is the directors' default.
 	restHeartbeat = 50 * time.Millisecond
+	// Each type of check gets restCheckedVIPs with 10 hosts each.
+	restCheckedVIPs, restCheckInterval = 25, 3 * time.Second
 )
 
 // restBench adds load to each pool in steps, and has a column for each pool.
@@ -70,22 +72,45 @@ func TestBenchRest(t *testing.T) {
 	before := b.sample(t, "pods")
 	b.setIdle(t, "With a routed pod", before)
 
+	var checked []*v1alpha1.VirtualServer
 	for _, check := range []v1alpha1.HealthCheckType{v1alpha1.HealthCheckTCP, v1alpha1.HealthCheckHTTP} {
 		for _, p := range b.pools {
-			p.serve(t, p.hosts(25, check, 3*time.Second)...)
+			servers := p.hosts(restCheckedVIPs, check, restCheckInterval)
+			p.serve(t, servers...)
+			checked = append(checked, servers...)
 		}
 		after := b.sample(t, string(check))
-		b.set(t, fmt.Sprintf("CPU per %s check, µs", check), func(p *pool) float64 {
-			active := b.processes[p][0]
-			return 1000 * (after.costs[active].cpuMillis - before.costs[active].cpuMillis) / (after.checks[p] - before.checks[p])
-		})
+		b.setChecks(t, check, before, after)
 		before = after
 	}
 
-	for _, p := range b.pools {
-		p.serve(t, p.hosts(448, v1alpha1.HealthCheckTCP, 3*time.Second)...)
+	for _, vs := range checked {
+		rigtest.Must(t, r.API.Delete(t.Context(), vs))
 	}
-	b.setIdle(t, "500 VIPs", b.sample(t, "many"))
+	// These VIPs have the first one's hosts and check, so they add no probes.
+	for _, p := range b.pools {
+		var servers []*v1alpha1.VirtualServer
+		for range 498 {
+			servers = append(servers, p.hosts(1, v1alpha1.HealthCheckTCP, 10*time.Second)...)
+		}
+		p.serve(t, servers...)
+	}
+	many := b.sample(t, "many")
+	b.setIdle(t, "500 VIPs", many)
+	b.set(t, "500 VIPs: checks per second", func(p *pool) float64 { return many.checks[p] })
+}
+
+// setChecks divides by the configured checks, so that a version gains nothing by sending more of them.
+func (b *restBench) setChecks(t *testing.T, check v1alpha1.HealthCheckType, before, after restUsage) {
+	t.Helper()
+	configured := 10 * restCheckedVIPs / restCheckInterval.Seconds()
+	b.set(t, fmt.Sprintf("CPU per configured %s check, µs", check), func(p *pool) float64 {
+		active := b.processes[p][0]
+		return 1000 * (after.costs[active].cpuMillis - before.costs[active].cpuMillis) / configured
+	})
+	b.set(t, fmt.Sprintf("%s checks sent per 100 configured", check), func(p *pool) float64 {
+		return 100 * (after.checks[p] - before.checks[p]) / configured
+	})
 }
 
 func (b *restBench) sample(t *testing.T, phase string) restUsage {
