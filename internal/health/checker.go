@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"strconv"
 	"strings"
 	"time"
@@ -16,6 +17,12 @@ type Checker interface {
 	// Users see the error as the reason why a server is down, so it must be short and omit the
 	// address and the timeout. An error that wraps ErrInconclusive does not count as a failure.
 	Check(ctx context.Context, target Target) (Feedback, error)
+}
+
+// DisconnectNotifier is a Checker of the type APIServer that keeps a connection to each server between attempts.
+type DisconnectNotifier interface {
+	// OnDisconnect sets the function to call when such a connection ends. NewScheduler calls it before any attempt.
+	OnDisconnect(func(server netip.AddrPort))
 }
 
 // Feedback is the data that a healthy target returned about itself.

@@ -25,8 +25,20 @@ type runner struct {
 	stopped bool
 	// stalled is set if discardStalled discarded the last attempt.
 	stalled bool
-	// outdated means that another attempt must follow the running one at once.
-	outdated bool
+	// urgent is the number of attempts that must follow the current one without a pause.
+	urgent int
+	// disconnected is when the end of a connection last caused attempts.
+	disconnected time.Time
+}
+
+// hurry starts a number of attempts without a pause. A running attempt is not one of them, because its result may
+// predate the cause. The caller holds s.mu.
+func (r *runner) hurry(attempts int) {
+	r.urgent = attempts
+	if r.timer.Stop() {
+		r.urgent--
+		r.timer.Reset(0)
+	}
 }
 
 // payers are the namespaces that use a probe, each with its number of uses.
@@ -59,7 +71,7 @@ func (s *Scheduler) newRunner(probe Probe, predecessor *runner) *runner {
 		r.state, r.report = predecessor.state, predecessor.report
 	}
 	r.task = task{cost: costOf(probe.Target), start: func(m *meter) { s.running.Go(func() { s.run(r, m) }) }}
-	if probe.Target.Type == Node {
+	if probe.Target.Type == Node || probe.Target.Type == APIServer {
 		s.byNode[probe.Target.Addr] = append(s.byNode[probe.Target.Addr], r)
 	}
 	// A new process creates all its probes at once, and they would keep running in step. A random delay spreads
@@ -118,16 +130,31 @@ func (s *Scheduler) run(r *runner, m *meter) {
 		err = errOverBudget
 	}
 	if s.unlessStopped(r, func() { r.cancel = nil }) {
-		next := started.Add(s.record(r, started, feedback, err))
-		s.unlessStopped(r, func() {
-			// RecheckNode was called during this attempt, whose result may predate the change.
-			if r.outdated {
-				next = started
-			}
-			r.outdated = false
-			r.timer.Reset(time.Until(next))
-		})
+		delay := s.record(r, started, feedback, err)
+		s.unlessStopped(r, func() { r.timer.Reset(time.Until(s.nextStart(r, started, delay, err))) })
 	}
+}
+
+// nextStart returns when the attempt is due that follows one with the given start and error. The caller holds s.mu.
+func (s *Scheduler) nextStart(r *runner, started time.Time, delay time.Duration, err error) time.Time {
+	kind := r.probe.Target.Type
+	if kind == APIServer && errors.Is(err, errTimedOut) {
+		r.urgent = 0 // This process has closed the connection itself.
+	}
+	if r.urgent > 0 {
+		r.urgent--
+		return started
+	}
+	// Retries are exact, because they define how long a server may fail without being removed.
+	if r.state.Failures > 0 && r.state.Status != Down {
+		return started.Add(max(delay, minDelay))
+	}
+	share := time.Duration(jitterShare * float64(delay))
+	due := started.Add(max(delay-time.Duration(s.options.Jitter()*float64(share)), minDelay))
+	if kind.ChecksNode() {
+		return due
+	}
+	return s.joinTick(r, due, share)
 }
 
 // unlessStopped calls do with s.mu held, and reports whether it did.
@@ -210,9 +237,5 @@ func (s *Scheduler) record(r *runner, started time.Time, feedback Feedback, err 
 			s.options.OnChange(owner)
 		}
 	}
-	// Retries get no jitter, because they define how long a server may fail without being removed.
-	if state.Failures == 0 || state.Status == Down {
-		delay -= time.Duration(s.options.Jitter() * jitterShare * float64(delay))
-	}
-	return max(delay, minDelay)
+	return delay
 }

@@ -66,8 +66,9 @@ var errTimedOut = failed("timed out")
 //
 // Attempts of one probe never overlap. Intervals run from start to start, and missed attempts are
 // skipped. To spread the load, the first attempt starts at a random time within one second or one
-// interval, whichever is shorter, and jitter shortens each interval by up to a tenth. The schedule
-// therefore still bounds the time to detect a failure.
+// interval, whichever is shorter, and jitter shortens each interval by up to a tenth. A tick that
+// probes share shortens it by up to another tenth. The schedule therefore still bounds the time to
+// detect a failure.
 //
 // An idle probe has a timer and no goroutine.
 type Scheduler struct {
@@ -80,8 +81,10 @@ type Scheduler struct {
 	closed  bool
 	owners  map[string][]use
 	runners map[Probe]*runner
-	// byNode has the runners of the type Node.
+	// byNode has the runners of the types Node and APIServer, which events can start early.
 	byNode map[netip.Addr][]*runner
+	// batches has the attempts of each future tick, by its time in Unix nanoseconds.
+	batches map[int64]*batch
 }
 
 // use is an owner's reference to a runner.
@@ -98,14 +101,19 @@ func NewScheduler(options Options) *Scheduler {
 	if options.Jitter == nil {
 		options.Jitter = rand.Float64
 	}
-	return &Scheduler{
+	s := &Scheduler{
 		options: options,
 		tenants: newBudget(options.MaxInFlight),
 		nodes:   newBudget(options.MaxInFlight),
 		owners:  map[string][]use{},
 		byNode:  map[netip.Addr][]*runner{},
 		runners: map[Probe]*runner{},
+		batches: map[int64]*batch{},
 	}
+	if notifier, ok := options.Checkers[APIServer].(DisconnectNotifier); ok {
+		notifier.OnDisconnect(s.recheckAPIServer)
+	}
+	return s
 }
 
 // SetFor is SetForNamespaces for probes that all share one budget.
@@ -181,10 +189,24 @@ func (s *Scheduler) RecheckNode(addr netip.Addr) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range s.byNode[addr] {
-		if r.timer.Stop() {
-			r.timer.Reset(0)
-		} else {
-			r.outdated = true
+		if r.probe.Target.Type == Node {
+			r.hurry(1)
+		}
+	}
+}
+
+// recheckAPIServer tests a healthy server whose connection has ended, which is the first sign of a stopped process.
+// The end itself is no failure, because a healthy server may close connections too. Two attempts follow without a
+// pause, which is the threshold of the control plane's VIP. That happens once in an interval at most, because a
+// server might close every connection.
+func (s *Scheduler) recheckAPIServer(server netip.AddrPort) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range s.byNode[server.Addr()] {
+		target, healthy := r.probe.Target, r.state.Status == Up && r.state.Failures == 0
+		if target.Type == APIServer && target.Port == server.Port() && healthy && time.Since(r.disconnected) >= r.probe.Schedule.Interval {
+			r.disconnected = time.Now()
+			r.hurry(2)
 		}
 	}
 }

@@ -24,6 +24,7 @@ import (
 
 // server is an API server without anonymous access.
 type server struct {
+	listener           *httptest.Server
 	endpoint           netip.AddrPort
 	authority          []byte
 	unready, contacted atomic.Bool
@@ -40,6 +41,7 @@ func startServer(t *testing.T, name string) *server {
 	listener := httptest.NewUnstartedServer(s)
 	listener.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
 	s.endpoint = netip.MustParseAddrPort(listener.Listener.Addr().String())
+	s.listener = listener
 	listener.StartTLS()
 	t.Cleanup(listener.Close)
 	return s
@@ -82,6 +84,51 @@ func TestCredentialsGoOnlyToVerifiedServers(t *testing.T) {
 		_, err := NewReadiness(tc.config).Check(t.Context(), health.Target{Addr: tc.server.endpoint.Addr(), Port: tc.server.endpoint.Port()})
 		if want := tc.server == genuine; (err == nil) != want || tc.server.contacted.Load() != want {
 			t.Errorf("%s: got %v, and contacted = %t", name, err, tc.server.contacted.Load())
+		}
+	}
+}
+
+// With intervals of an hour, only the end of the connection can cause the further attempts.
+func TestAStoppedServerIsDownAtOnce(t *testing.T) {
+	s, changed := startServer(t, serverName), make(chan struct{}, 2)
+	scheduler := health.NewScheduler(health.Options{
+		Checkers: health.Checkers{health.APIServer: NewReadiness(trusting(s))},
+		OnChange: func(string) { changed <- struct{}{} }, Jitter: func() float64 { return 0 },
+	})
+	defer scheduler.Close()
+	probe := health.Probe{
+		Target:   health.Target{Type: health.APIServer, Addr: s.endpoint.Addr(), Port: s.endpoint.Port()},
+		Schedule: health.Schedule{Interval: time.Hour, Timeout: time.Minute, RetryInterval: time.Hour, FailureThreshold: 2, SuccessThreshold: 1},
+	}
+	scheduler.SetFor("a", []health.Probe{probe})
+	for _, want := range []health.Status{health.Up, health.Down} {
+		select {
+		case <-changed:
+		case <-time.After(20 * time.Second):
+		}
+		if report := scheduler.Report(probe); report.Status != want {
+			t.Fatalf("got %+v, want %s", report, want)
+		}
+		s.listener.Close()
+	}
+}
+
+func TestAServerThatClosesAConnectionStillPasses(t *testing.T) {
+	s, ended := startServer(t, serverName), make(chan netip.AddrPort, 2)
+	readiness := NewReadiness(trusting(s))
+	readiness.OnDisconnect(func(server netip.AddrPort) { ended <- server })
+	for range 2 {
+		if _, err := readiness.Check(t.Context(), health.Target{Addr: s.endpoint.Addr(), Port: s.endpoint.Port()}); err != nil || len(ended) > 0 {
+			t.Fatalf("got %v, and %d connections have ended", err, len(ended))
+		}
+		s.listener.CloseClientConnections()
+		select {
+		case got := <-ended:
+			if got != s.endpoint {
+				t.Errorf("the connection to %s ended, want %s", got, s.endpoint)
+			}
+		case <-time.After(20 * time.Second):
+			t.Fatal("the end of the connection was not reported")
 		}
 	}
 }

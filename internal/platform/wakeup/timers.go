@@ -19,7 +19,12 @@ func AlignTicks() { phase.Store(time.Now().UnixNano()) }
 // NextTick returns the time until the next tick of an interval. The result is positive and at most
 // the interval, even if the clock is set.
 func NextTick(interval time.Duration) time.Duration {
-	return interval - (time.Duration(time.Now().UnixNano()-phase.Load())%interval+interval)%interval
+	return interval - SinceTick(time.Now(), interval)
+}
+
+// SinceTick returns how long after a tick of an interval t is. The result is less than the interval, and not negative.
+func SinceTick(t time.Time, interval time.Duration) time.Duration {
+	return (time.Duration(t.UnixNano()-phase.Load())%interval + interval) % interval
 }
 
 // SleepUntilTick waits for NextTick. It returns false if ctx ends first.
