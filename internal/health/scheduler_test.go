@@ -371,8 +371,8 @@ func TestJitterOnlyShortensIntervals(t *testing.T) {
 			got = append(got, start.Sub(begin))
 		}
 		const ms = time.Millisecond
-		// Within a second, then 1.9 s each; retries are exact; down, 1.9 s again.
-		want := []time.Duration{500 * ms, 2400 * ms, 4300 * ms, 4800 * ms, 5300 * ms, 7200 * ms}
+		// The first attempt starts within a second. Each interval ends at the last tick of 200 ms within 1.9 s, and retries are exact.
+		want := []time.Duration{500 * ms, 2400 * ms, 4200 * ms, 4700 * ms, 5200 * ms, 7000 * ms}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("starts (-want +got):\n%s", diff)
 		}
