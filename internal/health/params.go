@@ -39,6 +39,9 @@ func (p Params) Equal(other Params) bool { return p == other }
 // usesTLS relies on JSON escaping the quotation marks inside values.
 func (p Params) usesTLS() bool { return strings.Contains(p.String(), `"tls":`) }
 
+// readsBody reports whether an HTTP check reads the response body. Like usesTLS, it relies on JSON's escaping.
+func (p Params) readsBody() bool { return strings.Contains(p.String(), `"body":`) }
+
 // Parse validates a check and returns its type and parameters. An error names the invalid field.
 func Parse(check *v1alpha1.HealthCheck) (Type, Params, error) {
 	kind := Type(check.Type)

@@ -151,7 +151,8 @@ func (s *Scheduler) nextStart(r *runner, started time.Time, delay time.Duration,
 	}
 	share := time.Duration(jitterShare * float64(delay))
 	due := started.Add(max(delay-time.Duration(s.options.Jitter()*float64(share)), minDelay))
-	if kind.ChecksNode() {
+	// Bodies that arrive together would exceed the namespace's memory budget, and wait for each other's pattern matches.
+	if kind.ChecksNode() || r.probe.Target.Params.readsBody() {
 		return due
 	}
 	return s.joinTick(r, due, share)
