@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"net/netip"
 	"sync"
-	"time"
 
 	"k8s.io/client-go/rest"
 
@@ -22,21 +21,22 @@ import (
 // serverName is in the certificate of every API server, unlike its node's address or a VIP.
 const serverName = "kubernetes.default.svc"
 
-// dialTimeout is client-go's default. A dial continues after its request has timed out.
-const dialTimeout = 30 * time.Second
-
 // Readiness checks the cluster's API servers with the process's credentials, which it sends only to a
 // server whose certificate the cluster's authority issued for serverName. It implements health.Checker
 // and health.DisconnectNotifier.
 type Readiness struct {
 	// transport follows no redirects.
 	transport    func() (http.RoundTripper, error)
+	connect      func(ctx context.Context, network, address string) (net.Conn, error)
 	disconnected func(server netip.AddrPort)
 }
 
 // NewReadiness returns a Readiness with the credentials and the authority of a configuration.
 func NewReadiness(config *rest.Config) *Readiness {
-	r := &Readiness{disconnected: func(netip.AddrPort) {}}
+	r := &Readiness{connect: config.Dial, disconnected: func(netip.AddrPort) {}}
+	if r.connect == nil {
+		r.connect = new(net.Dialer).DialContext
+	}
 	config = rest.CopyConfig(config)
 	config.ServerName = cmp.Or(config.ServerName, serverName)
 	config.WrapTransport = nil // A Router would change the server.
@@ -57,8 +57,7 @@ func NewReadiness(config *rest.Config) *Readiness {
 func (r *Readiness) OnDisconnect(notify func(server netip.AddrPort)) { r.disconnected = notify }
 
 func (r *Readiness) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	dialer := net.Dialer{Timeout: dialTimeout}
-	conn, err := dialer.DialContext(ctx, network, address)
+	conn, err := r.connect(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
