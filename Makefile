@@ -375,9 +375,16 @@ bench-takeover-native: ## Time takeovers beside keepalived's, without emulation 
 	@$(NATIVE) -run 'TestBenchTakeover($(RUN))' $(NATIVE_BENCH) $(BASELINE_FLAG) $(if $(CUTS),-cuts $(CUTS))
 
 .PHONY: bench-takeover
-bench-takeover: bench-takeover-native ## Compare takeovers with keepalived's (an hour) and MetalLB's (20 minutes). Resumes an interrupted run. FOR=35m limits the keepalived part, FRESH=1 starts over.
+bench-takeover: bench-takeover-native ## Compare takeovers with keepalived's (an hour) and MetalLB's (25 minutes). Resumes an interrupted run. FOR=35m limits the keepalived part, FRESH=1 starts over.
 	@$(GO) run ./hack/bench/takeover --again --docs docs/dev/benchmarks.md $(if $(FOR),--for $(FOR)) $(if $(FRESH),--fresh)
 	@$(GO) run ./hack/bench/services --docs docs/dev/benchmarks.md
+
+.PHONY: bench-failover
+bench-failover: ## Compare with keepalived and HAProxy for how long connections fail when one of three nodes dies. With an option, it only prints its table: BASELINE=COMMIT adds that version, RUN=pods or api/defaults selects a part, and ROUNDS=1 is quicker.
+	@$(CHECKOUT_BASELINE)
+	@$(if $(BASELINE),$(GO) -C out/baseline build -buildvcs=false -o bin/ ./cmd/director ./cmd/realserver)
+	@$(RIG) -timeout $(VIRTUAL_TIMEOUT) -v -run 'TestFailoverTimes/$(RUN)' ./test/failover -args $(if $(BASELINE),-previous $(abspath out/baseline/bin)) \
+	  $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(BASELINE)$(RUN)$(ROUNDS),,-docs $(abspath docs/dev/benchmarks.md))
 
 .PHONY: bench-scale
 bench-scale: ## Measure directors with up to 10,000 virtual servers, in up to 50 minutes; resumes an interrupted run. FRESH=1 starts over.

@@ -91,6 +91,8 @@ type Options struct {
 	PreciseTimers bool
 	// Native, if set, selects the native mode. It returns the files that appear in network.BinDir, by name.
 	Native func(context.Context) (map[string]string, error)
+	// After, if set, runs outside the guest when the tests have ended, so it can collect their results.
+	After func(ctx context.Context, r *rig.Rig, passed bool) error
 }
 
 // Main runs the tests on a rig and exits.
@@ -117,7 +119,13 @@ func runInGuest(ctx context.Context, options Options) (code int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	return withRig(ctx, config, func(r *rig.Rig) (int, error) { return execTests(ctx, r, config, os.Stdout, os.Stderr) })
+	return withRig(ctx, config, func(r *rig.Rig) (int, error) {
+		code, err := execTests(ctx, r, config, os.Stdout, os.Stderr)
+		if err == nil && options.After != nil {
+			err = options.After(ctx, r, code == 0)
+		}
+		return code, err
+	})
 }
 
 // config downloads the files that the options and flags select.
