@@ -80,7 +80,7 @@ func TestBenchTakeoverSettings(t *testing.T) {
 	rigtest.Long(t)
 	results := newTable("System and heartbeat")
 	t.Run("50ms", func(t *testing.T) {
-		compareSettings(t, results, layout{}, layout{heartbeat: 50 * ms}, layout{heartbeat: 50 * ms, keepalived: true})
+		compareSettings(t, results, layout{heartbeat: 50 * ms}, layout{heartbeat: 50 * ms, keepalived: true})
 	})
 	t.Run("10ms", func(t *testing.T) {
 		compareSettings(t, results, layout{heartbeat: 10 * ms}, layout{heartbeat: 10 * ms, keepalived: true},
@@ -172,7 +172,7 @@ func (s *segment) growUnderScrapes(t *testing.T, vips int) time.Duration {
 
 func TestBenchTakeoverManyVIPs(t *testing.T) {
 	rigtest.Long(t)
-	segments := newSegments(t, layout{}, layout{vips: 2000, heartbeat: 50 * ms, keepalived: true})
+	segments := newSegments(t, layout{heartbeat: 50 * ms}, layout{vips: 2000, heartbeat: 50 * ms, keepalived: true})
 	silence := segments[0].growUnderScrapes(t, 2000)
 	times := cutInTurn(t, segments, *cuts/20, 2*time.Second)
 	results := newTable("2,000 VIPs, until the last")
