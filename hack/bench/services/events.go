@@ -63,6 +63,13 @@ func (b *bench) events(lb balancer) []event {
 			inject: func(ctx context.Context) error { return b.lab.Kill(ctx, worker) },
 			undo:   func(ctx context.Context) error { return b.start(ctx, lb, worker) },
 		},
+		{
+			name: "power cut of the announcing node with pods", settleTime: 60 * time.Second,
+			// The pods of a node that an earlier event has restarted must be back.
+			prepare: func(ctx context.Context) error { return errors.Join(b.awaitPods(ctx, podCount), find(ctx)) },
+			inject:  func(ctx context.Context) error { return b.lab.Kill(ctx, announcer) },
+			undo:    func(ctx context.Context) error { return b.start(ctx, lb, announcer) },
+		},
 	}
 }
 

@@ -21,7 +21,7 @@ import (
 )
 
 const usage = `services compares lvs-operator with MetalLB, on a cluster of three nodes. It takes about
-20 minutes, or longer if Kubernetes has to be built first.
+25 minutes, or longer if Kubernetes has to be built first.
 
 Usage:
   services [flags]
@@ -30,7 +30,7 @@ Usage:
 type options struct {
 	keep, firstResponse, bgp bool
 	name                     string
-	only                     string
+	only, event              string
 	out, docs                string
 }
 
@@ -40,6 +40,7 @@ func parse(args []string, help io.Writer) (options, error) {
 	var o options
 	flags := harness.NewFlags(usage, help)
 	flags.StringVar(&o.only, "only", "", "measure only metallb or ours, and keep the other's earlier results")
+	flags.StringVar(&o.event, "event", "", "measure only the events whose names contain this text, and only print the results")
 	flags.BoolVar(&o.firstResponse, "first-response", false, "only measure the time until a new Service responds")
 	flags.BoolVar(&o.bgp, "bgp", false, "compare BGP instead of layer 2 mode")
 	flags.BoolVar(&o.keep, "keep", false, "keep the cluster running for the next run")
@@ -49,6 +50,9 @@ func parse(args []string, help io.Writer) (options, error) {
 	err := flags.Parse(args)
 	if err == nil && o.bgp && (o.keep || o.firstResponse) {
 		err = errors.New("--bgp cannot be combined with --keep or --first-response")
+	}
+	if err == nil && o.event != "" && (o.bgp || o.firstResponse || o.docs != "") {
+		err = errors.New("--event cannot be combined with --bgp, --first-response or --docs")
 	}
 	if err == nil && o.only != "" {
 		_, err = harness.Select("only", []string{o.only}, []string{metalLB, ours})
@@ -124,18 +128,23 @@ func (b *bench) compareFirstResponses(ctx context.Context, balancers []balancer,
 
 func (b *bench) compareEvents(ctx context.Context, balancers []balancer, commit string, o options) error {
 	all := results{}
-	if err := harness.ReadResults(o.out, &all); err != nil {
-		return err
+	complete := o.event == "" // Some events must not replace the stored results of all.
+	if complete {
+		if err := harness.ReadResults(o.out, &all); err != nil {
+			return err
+		}
 	}
 	for _, lb := range balancers {
-		result, err := b.measure(ctx, lb)
+		result, err := b.measure(ctx, lb, o.event)
 		if err != nil {
 			return fmt.Errorf("measuring %s: %w", lb.name, err)
 		}
 		result.Commit, result.At = commit, time.Now().Format(time.DateOnly)
 		all[lb.name] = result
-		if err := harness.WriteResults(o.out, all); err != nil {
-			return err
+		if complete {
+			if err := harness.WriteResults(o.out, all); err != nil {
+				return err
+			}
 		}
 	}
 	fmt.Fprint(b.out, "\n", all.table())

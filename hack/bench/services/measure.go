@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,6 +33,8 @@ const (
 	shareRequests = 200
 	// serviceCount is the number of Services whose first response is timed.
 	serviceCount = 5
+	// podCount is the sum of bench.pods.
+	podCount = 4
 )
 
 // bench is the cluster, which runs one load balancer at a time.
@@ -48,9 +51,13 @@ type bench struct {
 	pods map[string]int32
 }
 
-// measure installs a load balancer, measures it and uninstalls it.
-func (b *bench) measure(ctx context.Context, lb balancer) (result, error) {
+// measure installs a load balancer, measures it in the events whose names contain a text, and uninstalls it.
+func (b *bench) measure(ctx context.Context, lb balancer, text string) (result, error) {
 	var r result
+	events := slices.DeleteFunc(b.events(lb), func(e event) bool { return !strings.Contains(e.name, text) })
+	if len(events) == 0 {
+		return r, fmt.Errorf("no event's name contains %q", text)
+	}
 	fmt.Fprintf(b.out, "\n%s: installing\n", lb.name)
 	if err := errors.Join(b.deployPods(ctx), lb.install(ctx)); err != nil {
 		return r, err
@@ -67,7 +74,7 @@ func (b *bench) measure(ctx context.Context, lb balancer) (result, error) {
 	if r.ClientSeen, err = b.sourceAddress(ctx); err != nil {
 		return r, err
 	}
-	for _, event := range b.events(lb) {
+	for _, event := range events {
 		if err := errors.Join(lb.settle(ctx), waiting.For(ctx, connectionAge)); err != nil {
 			return r, err
 		}
@@ -91,7 +98,7 @@ func (b *bench) deployPods(ctx context.Context) error {
 			return fmt.Errorf("creating the pods of %s: %w", node, err)
 		}
 	}
-	return b.awaitPods(ctx, 4)
+	return b.awaitPods(ctx, podCount)
 }
 
 // createService creates a Service, and returns the time until it has an address and responds.
