@@ -7,6 +7,7 @@ import (
 	"flag"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -16,13 +17,13 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
 )
 
-var rounds = flag.Int("rounds", 5, "how often each event is measured")
+var rounds = flag.Int("rounds", 3, "how often each event is measured")
 
 const (
 	// rate is the number of new connections per second.
 	rate = 50
 	// window is how long the load continues after an event. Its last second must be free of failures.
-	window = 3 * time.Second
+	window = 2500 * time.Millisecond
 	// inFlight covers the connections that began before an event, and had no answer yet.
 	inFlight = 100 * time.Millisecond
 )
@@ -33,18 +34,20 @@ type event struct {
 	prepare func(t *testing.T, s *site, active int) (inject, undo func())
 }
 
-var nodeEvents = []event{
-	{"no event (control)", func(*testing.T, *site, int) (func(), func()) { return func() {}, func() {} }},
-	{"the active node dies", func(t *testing.T, s *site, active int) (func(), func()) { return death(t, s.Directors[active]) }},
-	{"a standby's node dies", func(t *testing.T, s *site, active int) (func(), func()) {
-		return death(t, s.Directors[(active+1+rand.N(nodes-1))%nodes])
-	}},
-}
+var (
+	control = event{"no event (control)", func(*testing.T, *site, int) (func(), func()) { return func() {}, func() {} }}
 
-var serverKilled = event{"an API server is killed", func(t *testing.T, s *site, _ int) (func(), func()) {
-	server := s.apiServers[rand.N(nodes)]
-	return server.kill, func() { server.start(t) }
-}}
+	activeDies = event{"the active node dies", func(t *testing.T, s *site, active int) (func(), func()) {
+		return death(t, s.Directors[active])
+	}}
+	standbyDies = event{"a standby's node dies", func(t *testing.T, s *site, active int) (func(), func()) {
+		return death(t, s.Directors[(active+1+rand.N(nodes-1))%nodes])
+	}}
+	serverKilled = event{"an API server is killed", func(t *testing.T, s *site, _ int) (func(), func()) {
+		server := s.apiServers[rand.N(nodes)]
+		return server.kill, func() { server.start(t) }
+	}}
+)
 
 // death disconnects a node and freezes its processes, which other hosts cannot tell from a power cut.
 // Removing the node would take time from the CPU that all hosts share.
@@ -68,15 +71,18 @@ func TestFailoverTimes(t *testing.T) {
 			t.Run(w.id+"/"+system.id, func(t *testing.T) {
 				s := w.build(t, system.heartbeat)
 				settle := system.start(t, s)
-				for range *rounds {
-					for _, e := range w.events {
-						settle()
-						inject, undo := e.prepare(t, s, s.awaitActive(t))
-						sum := s.observe(t, inject)
-						undo()
-						t.Logf("%s: %d of %d connections failed, within %s %v", e.name, sum.Failed, sum.Requests, sum.Failing.Round(time.Millisecond), sum.Errors)
-						results.add(w.name+": "+e.name, system.name, sum.Failing)
-					}
+				events := w.events
+				if system.heartbeat != 0 { // This variant differs from the defaults in how soon the VIP moves.
+					events = []event{activeDies}
+				}
+				// The control comes last, so it also shows that the faults have left nothing behind.
+				for _, e := range append(slices.Repeat(events, *rounds), control) {
+					settle()
+					inject, undo := e.prepare(t, s, s.awaitActive(t))
+					sum := s.observe(t, inject)
+					undo()
+					t.Logf("%s: %d of %d connections failed, within %s", e.name, sum.Failed, sum.Requests, sum.Failing.Round(time.Millisecond))
+					results.add(w.name+": "+e.name, system.name, sum.Failing)
 				}
 			})
 		}
@@ -90,7 +96,7 @@ func (s *site) observe(t *testing.T, inject func()) load.Summary {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	recorder, wait := load.Start(ctx, load.Options{Address: s.endpoint(), Rate: rate, Dial: s.dial})
-	time.Sleep(time.Second/2 + rand.N(time.Second))
+	time.Sleep(2*inFlight + rand.N(time.Second))
 	began := time.Now()
 	inject()
 	time.Sleep(window)

@@ -32,8 +32,8 @@ var workloads = []struct {
 	build    func(t *testing.T, heartbeat time.Duration) *site
 	events   []event
 }{
-	{"pods", "Pods", newPodSite, nodeEvents},
-	{"api", "API servers", newControlPlane, append(slices.Clone(nodeEvents), serverKilled)},
+	{"pods", "Pods", newPodSite, []event{activeDies, standbyDies}},
+	{"api", "API servers", newControlPlane, []event{activeDies, standbyDies, serverKilled}},
 }
 
 // site is three nodes with one server each, and no load balancer yet.
