@@ -359,6 +359,11 @@ bench-datapath: ## Compare the cost per packet and connection with bare IPVS, ke
 bench-http: ## Compare the cost per HTTP request with the same load balancers, using nginx and wrk.
 	@$(GO) run ./hack/bench/datapath --http --rounds $(or $(ROUNDS),1) --docs docs/dev/benchmarks.md
 
+.PHONY: bench-links
+bench-links: ## Compare the goodput of one VIP over full links with kube-proxy's and HAProxy's. With PRODUCT=DIR or QUEUE=200ms, it only prints its tables.
+	$(RIG) -timeout $(VIRTUAL_TIMEOUT) -v -run TestBenchLinks ./test/robustness/lifecycle -args -all $(if $(QUEUE),-link-queue $(QUEUE)) \
+	  $(if $(PRODUCT),-product $(abspath $(PRODUCT))) | $(GO) run ./hack/bench/links $(if $(PRODUCT)$(QUEUE),,--docs docs/dev/benchmarks.md)
+
 .PHONY: bench-connections
 bench-connections: ## Measure memory, sync, a takeover, a scrape and a pod change with 100,000 and 1,000,000 connections.
 	$(RIG) -timeout 60m -v -run TestManyConnections ./test/rig -args -all -virtual-time -entries 1000000
