@@ -66,7 +66,7 @@ NATIVE_FLAGS = $(if $(PRODUCT),-product $(abspath $(PRODUCT))) $(if $(PROFILES),
 NATIVE_BENCH = -args -all $(NATIVE_FLAGS) $(if $(PRODUCT)$(PROFILES)$(SIZES)$(CUTS),,-docs $(abspath docs/dev/benchmarks.md))
 # BASELINE=COMMIT adds that version to a native benchmark, which then only prints its table.
 CHECKOUT_BASELINE = $(if $(BASELINE),$(call checkout,$(BASELINE)))
-BASELINE_FLAG = $(if $(BASELINE),-baseline $(abspath out/baseline))
+BASELINE_FLAG = $(if $(BASELINE),--baseline $(abspath out/baseline))
 # lifecycle TEST runs one part of the lifecycle suite.
 lifecycle = cd test/robustness/lifecycle && $(RIG) -timeout 0 -v -run '^$(1)$$' -args -seed $(or $(SEED),1) -for $(or $(FOR),10m) -events '$(EVENTS)' \
   -compare=$(or $(COMPARE),true) $(if $(FLOW_CACHE),-flow-cache) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
@@ -356,8 +356,14 @@ bench-datapath: ## Compare the cost per packet and connection with bare IPVS, ke
 	@$(GO) run ./hack/bench/datapath --docs docs/dev/benchmarks.md --egress
 
 .PHONY: bench-http
-bench-http: ## Compare the cost per HTTP request with the same load balancers, using nginx and wrk.
-	@$(GO) run ./hack/bench/datapath --http --rounds $(or $(ROUNDS),1) --docs docs/dev/benchmarks.md
+bench-http: ## Compare the cost per HTTP request with the same load balancers, using nginx and wrk. PATHS=node-standby,proxy selects rows, and BASELINE=COMMIT measures that version first. Both only print.
+	@$(CHECKOUT_BASELINE)
+	@$(GO) run ./hack/bench/datapath --http --rounds $(or $(ROUNDS),1) $(BASELINE_FLAG) $(if $(PATHS),--paths $(PATHS)) $(if $(BASELINE)$(PATHS),,--docs docs/dev/benchmarks.md)
+
+.PHONY: bench-source-ranges
+bench-source-ranges: ## Print the cost per packet and connection with 1 and 255 source ranges. BASELINE=COMMIT measures that version first.
+	@$(CHECKOUT_BASELINE)
+	@$(GO) run ./hack/bench/datapath --source-ranges $(BASELINE_FLAG)
 
 .PHONY: bench-links
 bench-links: ## Compare the goodput of one VIP over full links with kube-proxy's and HAProxy's. With PRODUCT=DIR or QUEUE=200ms, it only prints its tables.

@@ -21,6 +21,8 @@ func peerOf(path plan.Path) string {
 		return "proxy-local"
 	case strings.HasPrefix(path.Server, plan.PodOf(network.Host{})):
 		return "proxy"
+	case path.InCluster:
+		return "cluster-keepalived"
 	default:
 		return plan.Bare
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -37,15 +36,17 @@ const (
 )
 
 type options struct {
-	vips    []int
-	paths   []string
-	rounds  int
-	profile string
-	worst   bool
-	http    bool
-	egress  bool
-	source  string
-	docs    string
+	vips     []int
+	paths    []string
+	rounds   int
+	profile  string
+	worst    bool
+	http     bool
+	egress   bool
+	ranges   bool
+	source   string
+	baseline string
+	docs     string
 }
 
 func main() { harness.Command[options]{Name: "datapath", Parse: parse, Measure: compare}.Main() }
@@ -61,10 +62,15 @@ func parse(args []string, help io.Writer) (options, error) {
 	flags.StringVar(&o.profile, "profile", "", "print the kernel functions in which each path spends the instructions of a `workload`")
 	flags.Lookup("profile").NoOptDefVal = string(plan.Datagram)
 	flags.StringVar(&o.source, "source", "", "checkout whose director and agent are measured (default: the current one)")
+	flags.StringVar(&o.baseline, "baseline", "", "checkout to measure first, for comparison")
 	flags.StringVar(&o.docs, "docs", "", "Markdown page to write the tables into")
 	flags.BoolVar(&o.http, "http", false, "measure requests of wrk to nginx instead, with 1 VIP and by default on fewer paths")
 	flags.BoolVar(&o.egress, "egress", false, "measure connections from a pod instead, with masquerading and from a VIP")
+	flags.BoolVar(&o.ranges, "source-ranges", false, "measure VIPs with 1 and 255 source ranges instead")
 	err := flags.Parse(args)
+	if o.ranges {
+		o.paths = nil
+	}
 	if o.egress {
 		o.paths = []string{egressPath}
 	}
@@ -79,6 +85,10 @@ func parse(args []string, help io.Writer) (options, error) {
 		return o, err
 	case o.profile != "" && !slices.Contains(plan.Workloads(), plan.Workload(o.profile)):
 		return o, fmt.Errorf("--profile=%s: must be one of %q", o.profile, plan.Workloads())
+	case o.ranges && (o.http || o.egress || o.docs != ""):
+		return o, errors.New("--source-ranges cannot be combined with --http, --egress or --docs")
+	case o.baseline != "" && o.docs != "":
+		return o, errors.New("--baseline cannot be combined with --docs")
 	case o.rounds < 1:
 		return o, fmt.Errorf("--rounds %d: must be at least 1", o.rounds)
 	case len(o.vips) == 0 || slices.Min(o.vips) < 1 || slices.Max(o.vips) > plan.MaxVIPs:
@@ -117,16 +127,25 @@ func (o options) rigConfig(ctx context.Context, out io.Writer) (harness.Config, 
 	if err != nil {
 		return config, err
 	}
-	distribution, err := tools.Distribution(ctx)
-	for _, program := range distribution.Node {
-		if filepath.Base(program) == "kube-proxy" {
-			config.Files = map[string]string{"kube-proxy": program}
-		}
-	}
+	program, err := tools.KubeProxy(ctx)
+	config.Files = map[string]string{"kube-proxy": program}
 	return config, err
 }
 
+// compare measures each checkout in a guest of its own. Instruction counts do not depend on when they are taken.
 func compare(ctx context.Context, o options, out io.Writer) error {
+	if o.baseline != "" {
+		before := o
+		before.source = o.baseline
+		if err := report(ctx, before, out); err != nil {
+			return fmt.Errorf("measuring the baseline: %w", err)
+		}
+	}
+	return report(ctx, o, out)
+}
+
+// report measures one checkout, and prints its tables.
+func report(ctx context.Context, o options, out io.Writer) error {
 	config, err := o.rigConfig(ctx, out)
 	if err != nil {
 		return err
@@ -159,6 +178,10 @@ func measure(ctx context.Context, rig *harness.Rig, o options, out io.Writer) (s
 	origin, _ := harness.Summarize(rig.Origin())
 	if o.egress {
 		table, err := measureEgress(ctx, rig, o.rounds)
+		return origin + "\n\n" + table, err
+	}
+	if o.ranges {
+		table, err := measureRanges(ctx, rig, o.rounds)
 		return origin + "\n\n" + table, err
 	}
 	parts := []string{origin + "\n"}

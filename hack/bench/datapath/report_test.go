@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"strings"
 	"testing"
 
@@ -35,6 +36,24 @@ func TestHTTPTablesIncludeNginxAndCompareAStandbyWithKubeProxy(t *testing.T) {
 		{Path: "node-standby", Case: c, All: 100_000, Announcer: 10_000},
 	}.tables(plan.Paths())
 	for _, want := range []string{"no load balancer | 50.0 |", "standby** | 100.0 (1.25×) |", "standby** | 10.0 (0.50×) |"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("the tables lack %q:\n%s", want, got)
+		}
+	}
+}
+
+func TestHTTPTablesCompareOurAnnouncerInAClusterWithKeepalivedThere(t *testing.T) {
+	c := plan.HTTPCases()[0]
+	o, err := parse([]string{"--http"}, io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := httpSamples{
+		{Path: plan.Bare, Case: c, Announcer: 5_000},
+		{Path: "cluster-dr", Case: c, Announcer: 12_000},
+		{Path: "cluster-keepalived", Case: c, Announcer: 15_000},
+	}.tables(o.selected())
+	for _, want := range []string{"cluster: **ours, DR** | 12.0 (0.80×) |", "cluster: keepalived | 15.0 |"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("the tables lack %q:\n%s", want, got)
 		}

@@ -65,6 +65,8 @@ const (
 	PodVIP
 	OwnPodVIP
 	StandbyPodVIP
+	OneRangeVIP
+	ManyRangesVIP
 	NATVIP
 	ClusterVIP
 	LocalVIP

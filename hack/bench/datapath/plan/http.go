@@ -30,7 +30,8 @@ func (c HTTPCase) String() string {
 
 // HTTPPaths returns the names of the paths that get HTTP traffic by default.
 func HTTPPaths() []string {
-	return strings.Fields("ipvs dr dr-cache keepalived haproxy node-standby node-standby-cache node node-cache proxy node-local node-local-cache proxy-local")
+	return strings.Fields(`ipvs dr dr-cache keepalived haproxy cluster-dr cluster-dr-cache cluster-keepalived
+		node-standby node-standby-cache node node-cache proxy node-local node-local-cache proxy-local`)
 }
 
 // HTTPSample has the instructions per request.

@@ -25,6 +25,8 @@ type Path struct {
 	InCluster bool
 	// Cached is set if all nodes on the path run the flow cache.
 	Cached bool
+	// Ranges is the number of the VIP's source ranges.
+	Ranges int
 }
 
 // Bare is the name of the path to which the others are compared.
@@ -34,6 +36,9 @@ const Bare = "ipvs"
 func BaselineOf(name string) string {
 	if strings.HasPrefix(name, "nat") || name == BareNAT {
 		return BareNAT
+	}
+	if strings.HasPrefix(name, "ranges") {
+		return OneRange
 	}
 	if slices.Contains([]string{Masqueraded, FromVIP, WithoutAgent}, name) {
 		return Masqueraded

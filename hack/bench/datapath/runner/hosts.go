@@ -38,7 +38,11 @@ func addHosts(ctx context.Context) error {
 		return err
 	}
 	var toPod, second []string
+	served := hostVIPs(1)
 	for _, f := range plan.Families() {
+		for _, path := range plan.RangePaths() {
+			served = append(served, service{vip: netip.AddrPortFrom(plan.VIP(path.VIP, f), plan.Port)})
+		}
 		second = append(second, fmt.Sprintf("address add %s dev eth0", plan.ServerAddresses(f)[1]))
 		for _, pod := range plan.PodAddresses(plan.ProxyWorker, f) {
 			toPod = append(toPod, fmt.Sprintf("route add %s via %s", pod, plan.Address(plan.ProxyWorker, f)))
@@ -48,7 +52,7 @@ func addHosts(ctx context.Context) error {
 		loadRules(ctx, trackingRules), addPod(ctx, plan.Worker), addPod(ctx, plan.DirectorWithAgent), addPod(ctx, plan.Standby),
 		addPod(ctx, plan.Proxy), addPod(ctx, plan.ProxyWorker),
 		network.Batch(ctx, "ip", toPod, "-n", plan.Proxy.Name), network.Batch(ctx, "ip", second, "-n", plan.Server.Name),
-		addLocalRoutes(ctx, plan.Server, hostVIPs(1)))
+		addLocalRoutes(ctx, plan.Server, served))
 }
 
 func loadRules(ctx context.Context, rules string) error {
@@ -104,8 +108,10 @@ func addLocalRoutes(ctx context.Context, host network.Host, table []service) err
 }
 
 // selectPath routes the client's packets for the path's VIP through its load balancer.
-func selectPath(path plan.Path, f plan.Family) error {
-	return network.Do(plan.Client.Name, func() error {
+func selectPath(path plan.Path, f plan.Family) error { return selectPathFrom(plan.Client, path, f) }
+
+func selectPathFrom(client network.Host, path plan.Path, f plan.Family) error {
+	return network.Do(client.Name, func() error {
 		return netlink.RouteReplace(&netlink.Route{Dst: netlink.NewIPNet(plan.VIP(path.VIP, f).AsSlice()), Gw: plan.Address(path.Via, f).AsSlice()})
 	})
 }

@@ -19,6 +19,7 @@ const usage = `usage: runner up VIPS PATH...         create the hosts and progra
        runner measure ROUNDS PATH...  print the samples as JSON
        runner http ROUNDS PATH...     print the samples of wrk and nginx as JSON
        runner egress ROUNDS PATH      set up a path, and print the samples of connections from its pod
+       runner ranges ROUNDS PATH...   set up paths with source ranges, and print their samples
        runner sync CONNECTIONS PATH   print the cost of the sync daemons as JSON
        runner worst 1 PATH...         print the samples of the worst cases as JSON
        runner flood N PATH WORKLOAD   repeat an operation, for a profile`
@@ -32,7 +33,7 @@ func run(ctx context.Context, args []string) error {
 	if len(args) < 3 {
 		return errors.New(usage)
 	}
-	paths := slices.DeleteFunc(plan.Paths(), func(p plan.Path) bool { return !slices.Contains(args[2:], p.Name) })
+	paths := slices.DeleteFunc(append(plan.Paths(), plan.RangePaths()...), func(p plan.Path) bool { return !slices.Contains(args[2:], p.Name) })
 	count, err := strconv.Atoi(args[1])
 	if err != nil || len(paths) == 0 {
 		return errors.New(usage)
@@ -50,6 +51,8 @@ func run(ctx context.Context, args []string) error {
 		result, err = measureHTTP(ctx, count, paths)
 	case "egress":
 		result, err = measureEgress(ctx, count, paths[0])
+	case "ranges":
+		result, err = measureRanges(ctx, count, paths)
 	case "worst":
 		result, err = measureWorstCases(ctx, paths)
 	case "sync":
