@@ -140,14 +140,22 @@ func drawServiceEntries(t *rapid.T, service netstate.ServiceKey) []netstate.Guar
 	if sometimes(t, "masqueraded") {
 		add(func(k *netstate.GuardKey) { k.Masqueraded = true })
 	}
-	for _, n := range oneOf(t, "refused", nil, []int{50}, []int{50, 70}) {
-		add(func(k *netstate.GuardKey) { k.Refused = netstate.NewClientRange(hostFor(vip, n), hostFor(vip, n+9)) })
+	for _, clients := range clientRanges(vip, oneOf(t, "refused", 0, 0, 1, 2, 5, 6)) {
+		add(func(k *netstate.GuardKey) { k.Refused = clients })
 	}
 	// These rates share a set of flows. A limit that needs a larger one keeps the earlier set on purpose.
 	if rate := oneOf[uint32](t, "limit", 0, 0, 10, 20); rate > 0 {
 		add(func(k *netstate.GuardKey) { k.Limit = netstate.Limit{PerSecond: rate, Of: first} })
 	}
 	return entries
+}
+
+// clientRanges returns a few separate ranges in the family of a VIP.
+func clientRanges(vip netip.Addr, count int) (ranges []netstate.ClientRange) {
+	for i := range count {
+		ranges = append(ranges, netstate.NewClientRange(hostFor(vip, 50+20*i), hostFor(vip, 59+20*i)))
+	}
+	return ranges
 }
 
 // drawSettings leaves no setting unknown, so none depends on the previous table.

@@ -156,7 +156,7 @@ func drawBackends(t *rapid.T, vip netip.Addr, port uint16) netstate.Backends {
 		b.Bypasses = []netstate.Bypass{{Pod: b.Pods[0].Addr, Clients: clients, Source: oneOf(t, "source", netip.Addr{}, netstate.DeliveryAddress(vip))}}
 	}
 	if sometimes(t, "refused") {
-		b.Refused = []netstate.ClientRange{netstate.NewClientRange(hostFor(vip, 50), hostFor(vip, 60))}
+		b.Refused = clientRanges(vip, oneOf(t, "ranges", 1, 5, 6))
 	}
 	return b
 }

@@ -15,11 +15,11 @@ import (
 )
 
 // A service with source ranges has one entry per refused address range. A verdict map sends the
-// service to a chain with one rule per range. The chain is named after its ranges, so all ports of
-// a VirtualServer share it.
+// service to a chain with the rules of nft.Family.DropClients. The chain is named after its ranges, so
+// all ports of a VirtualServer share it.
 //
-// An interval set with an element per port and range would be simpler, but the kernel scans the
-// whole set to delete one element (nft_pipapo_remove in nft_set_pipapo.c).
+// A single interval set with an element per port and range would be simpler, but the kernel scans
+// the whole set to delete one element (nft_pipapo_remove in nft_set_pipapo.c).
 
 // restrictedSet is the name of the verdict maps, without the family.
 const restrictedSet = "restricted"

@@ -3,6 +3,7 @@ package guard
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/google/nftables"
@@ -16,12 +17,17 @@ import (
 func refusalSample() nft.Chain {
 	chain := nft.ChainSpec{Name: "sample-refusal"}.In(inetTable())
 	for _, client := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
-		chain.Add(nft.FamilyOf(client).DropClients([]netstate.ClientRange{netstate.NewClientRange(client, client)})...)
+		clients := slices.Repeat([]netstate.ClientRange{netstate.NewClientRange(client, client)}, nft.MaxComparedRanges+1)
+		chain.Add(slices.CompactFunc(nft.FamilyOf(client).DropClients(clients), func(a, b nft.Rule) bool { return a.Hash() == b.Hash() })...)
 	}
 	return chain
 }
 
-// rewriteRefusals queues new rules for the chains of source ranges, if another version wrote them.
+// maxRewrittenChains keeps a transaction far below nft.MaxBatchBytes, even if each chain has as many ranges as the API allows.
+const maxRewrittenChains = 32
+
+// rewriteRefusals replaces the rules in the chains of source ranges, if another version wrote them. A chain refuses
+// the same clients before and after, so this may take several transactions, and may be interrupted.
 func rewriteRefusals(conn *nftables.Conn) error {
 	current := nft.Table{Chains: []nft.Chain{refusalSample()}}
 	if current.HasRules(conn) {
@@ -31,7 +37,7 @@ func rewriteRefusals(conn *nftables.Conn) error {
 	if err != nil {
 		return fmt.Errorf("listing the chains: %w", err)
 	}
-	var t nft.Table
+	var outdated []nft.Chain
 	for _, chain := range chains {
 		if chain.Table.Name != TableName || !strings.HasPrefix(chain.Name, refusalPrefix) {
 			continue
@@ -42,8 +48,19 @@ func rewriteRefusals(conn *nftables.Conn) error {
 		}
 		if clients := nft.DroppedClients(rules); len(clients) > 0 {
 			first, _, _ := clients[0].Bounds()
-			t.AddChain(inetTable(), nft.ChainSpec{Name: chain.Name}, nft.FamilyOf(first).DropClients(clients)...)
+			want := nft.ChainSpec{Name: chain.Name}.In(inetTable(), nft.FamilyOf(first).DropClients(clients)...)
+			if !want.Matches(rules) {
+				outdated = append(outdated, want)
+			}
 		}
 	}
-	return t.Queue(conn)
+	for batch := range slices.Chunk(outdated, maxRewrittenChains) {
+		if err := (nft.Table{Chains: batch}).Queue(conn); err != nil {
+			return err
+		}
+		if err := conn.Flush(); err != nil {
+			return fmt.Errorf("rewriting the source ranges: %w", err)
+		}
+	}
+	return nil
 }

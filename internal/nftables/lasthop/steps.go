@@ -57,7 +57,8 @@ func sizeOf(b netstate.Backends) int {
 	}
 	rules := 2 + len(b.Refused) + len(b.Bypasses) + 3*len(affinityPods(b))
 	if b.Diverted {
-		rules, slots = rules+2+len(b.Refused), slots+persistentSlots
+		rules, slots = rules+2, slots+persistentSlots
 	}
-	return rules*ruleBytes + int(slots)*elementBytes
+	// A range has two elements in each of two sets.
+	return rules*ruleBytes + (int(slots)+4*len(b.Refused))*elementBytes
 }

@@ -122,6 +122,9 @@ func (w *writer) change(have, want netstate.LastHop) error {
 		if before.Diverted && !after.Diverted {
 			w.deleteChain(divertChain(service))
 		}
+		if len(before.Refused) > 0 && len(after.Refused) == 0 {
+			w.deleteChain(refusalChain(service).In(podsTable()).Chain)
+		}
 		w.deleteAffinity(service, before, after)
 	}
 	return nil

@@ -67,8 +67,15 @@ func (l literal) queue(conn *nftables.Conn, table *nftables.Table) (*expr.Lookup
 	set.Anonymous = true
 	set.Constant = true
 	set.ID = setIDs.Add(1)
+	set.Size = uint32(len(l.elements))
 	lookup := *l.Lookup
 	lookup.SetName = set.Name
 	lookup.SetID = set.ID
-	return &lookup, conn.AddSet(&set, l.elements)
+	if err := conn.AddSet(&set, nil); err != nil {
+		return nil, err
+	}
+	// AddSet would put all elements into one message, which may be too long. The kernel accepts further messages
+	// until a rule uses the set, but the library does so only for named sets.
+	set.Anonymous = false
+	return &lookup, QueueElements(conn, &set, nil, l.elements)
 }

@@ -2,13 +2,9 @@ package nft
 
 import (
 	"net/netip"
-	"slices"
 
-	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
-
-	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 // Counter counts packets and bytes.
@@ -89,28 +85,4 @@ func DNAT(to netip.AddrPort) Expr {
 
 func (f Family) dnat(portRegister uint32) *expr.NAT {
 	return &expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(f.TableFamily), RegAddrMin: firstRegister, RegProtoMin: portRegister}
-}
-
-// DropClients returns one rule for each range of clients, which drops their packets.
-func (f Family) DropClients(clients []netstate.ClientRange) []Rule {
-	rules := make([]Rule, 0, len(clients))
-	for _, refused := range clients {
-		first, last, _ := refused.Bounds()
-		rules = append(rules, NewRule("refused clients", f.Saddr().Between(first, last), Drop()))
-	}
-	return rules
-}
-
-// DroppedClients returns the sorted ranges of rules that DropClients has made.
-func DroppedClients(rules []*nftables.Rule) []netstate.ClientRange {
-	var clients []netstate.ClientRange
-	for _, r := range rules {
-		for _, e := range r.Exprs {
-			if within, ok := e.(*expr.Range); ok {
-				clients = append(clients, netstate.NewClientRange(ParseAddress(within.FromData), ParseAddress(within.ToData)))
-			}
-		}
-	}
-	slices.Sort(clients)
-	return clients
 }

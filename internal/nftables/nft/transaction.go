@@ -169,12 +169,15 @@ func (t Table) HasRules(conn *nftables.Conn) bool {
 			continue
 		}
 		rules, err := conn.GetRules(c.Chain.Table, c.Chain)
-		if err != nil || !slices.EqualFunc(rules, c.Rules, isRule) {
+		if err != nil || !c.Matches(rules) {
 			return false
 		}
 	}
 	return !slices.ContainsFunc(t.Unused, func(chain *nftables.Chain) bool { return HasChain(conn, chain) })
 }
+
+// Matches reports whether the rules that were read from the kernel are the desired ones.
+func (c Chain) Matches(rules []*nftables.Rule) bool { return slices.EqualFunc(rules, c.Rules, isRule) }
 
 func isRule(have *nftables.Rule, want Rule) bool { return bytes.Equal(have.UserData, want.userData()) }
 
