@@ -13,7 +13,8 @@ import (
 
 // Nearly all packets come from an external client, are for a service, and leave through IPVS. The
 // rules in this file give them the same result as the rules in tracking.go, with a single set
-// lookup. The node's other traffic leaves next. A packet that they do not accept continues with those rules.
+// lookup. The node's other traffic leaves next, and then the packets that another director has scheduled.
+// A packet that they do not accept continues with those rules.
 
 // maxComparedDirectors is the number of comparisons that cost about as much as one set lookup.
 const maxComparedDirectors = 4
@@ -23,33 +24,31 @@ const maxComparedDirectors = 4
 func addFastPath(t *nft.Table, s Settings, prerouting, output *nft.Chain) {
 	isClient := senderIsClient(s.Directors)
 	prerouting.Add(nft.NewRule("not by an uplink", nft.Not(s.uplinks().match()), otherLinksChain.Goto()))
+	var scheduled []nft.Rule
 	for _, f := range nft.Families {
-		checks := clientsChain.For(f).In(inetTable())
-		if s.Features.Has(Restricted) {
-			checks.Add(enforceSourceRanges(f))
-		}
-		if s.Features.Has(Limited) {
-			checks.Add(enforceLimits(f))
-		}
-		if s.Features.Has(Proxied) {
-			checks.Add(acceptProxied(f))
-		}
-		if s.Features.Has(Masqueraded) {
-			checks.Add(tagMasqueraded(f))
-		}
+		checks := clientsChain.For(f).In(inetTable(), serviceChecks(f, s.Features)...)
 		comment, verdict := "accept", nft.All(nft.NoTrack(), nft.Accept())
 		if len(checks.Rules) > 0 {
 			checks.Add(nft.NewRule("untracked", verdict))
 			comment, verdict = "check", clientsChain.For(f).Goto()
 		}
-		match := nft.All(isService(f), isClient)
+		match := isService(f)
 		if f == nft.IPv4 {
 			match = nft.All(match, nft.Not(nft.SourceIsLocal()))
 		}
 		t.Chains = append(t.Chains, checks)
-		prerouting.Add(f.Rule(comment+" external clients", match, verdict))
+		// The sender is compared first, so that a director's packet does not look up its service twice.
+		prerouting.Add(f.Rule(comment+" external clients", isClient, match, verdict))
+		if s.Features.Has(Proxied) {
+			// These must stay untagged, and count against the limit.
+			match = nft.All(match, f.Service().NotIn("proxied"+f.Version))
+		}
+		for _, isDirector := range directorMatches(s.Directors) {
+			scheduled = append(scheduled, f.Rule(comment+" what a director has scheduled", isDirector, match, nft.SetTag(nft.TagDirector), verdict))
+		}
 	}
 	prerouting.Add(acceptOtherIncoming(s, true)...)
+	prerouting.Add(scheduled...)
 	otherLinks := otherLinksChain.In(inetTable(), acceptOwnPods())
 	otherLinks.Add(acceptOtherIncoming(s, len(s.Links) > 0)...)
 	otherLinks.Add(nft.NewRule("the remaining packets", classifyChain.Goto()))
@@ -69,6 +68,23 @@ func addFastPath(t *nft.Table, s Settings, prerouting, output *nft.Chain) {
 		}
 		output.Add(f.Rule("other traffic", other, nft.Accept()))
 	}
+}
+
+// serviceChecks returns the rules of toVIPRules that a packet for a service must pass before it is accepted.
+func serviceChecks(f nft.Family, features Features) (rules []nft.Rule) {
+	if features.Has(Restricted) {
+		rules = append(rules, enforceSourceRanges(f))
+	}
+	if features.Has(Limited) {
+		rules = append(rules, enforceLimits(f))
+	}
+	if features.Has(Proxied) {
+		rules = append(rules, acceptProxied(f))
+	}
+	if features.Has(Masqueraded) {
+		rules = append(rules, tagMasqueraded(f))
+	}
+	return rules
 }
 
 // acceptOwnPods leaves the packets for local pods to package lasthop.
@@ -101,6 +117,17 @@ func senderIsClient(directors *[]net.HardwareAddr) nft.Expr {
 		return nft.Not(senderIsDirector())
 	}
 	return senderIsNoneOf(*directors)
+}
+
+// directorMatches returns alternatives that together match the packets that another director sent.
+func directorMatches(directors *[]net.HardwareAddr) (matches []nft.Expr) {
+	if directors == nil || len(*directors) > maxComparedDirectors {
+		return []nft.Expr{senderIsDirector()}
+	}
+	for _, mac := range *directors {
+		matches = append(matches, nft.EtherSaddr.Is(mac))
+	}
+	return matches
 }
 
 func senderIsNoneOf(macs []net.HardwareAddr) (match nft.Expr) {

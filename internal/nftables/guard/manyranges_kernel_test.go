@@ -37,6 +37,8 @@ type rangeFixture struct {
 	port    netstate.GuardKey
 	server  net.PacketConn
 	clients map[int]net.Conn
+	// sender is the client's MAC address.
+	sender net.HardwareAddr
 }
 
 func withRangeFixture(t *testing.T, test func(*testing.T, *rangeFixture)) {
@@ -46,7 +48,7 @@ func withRangeFixture(t *testing.T, test func(*testing.T, *rangeFixture)) {
 			lan, prefix := netlab.NewNetwork(t), netip.MustParsePrefix(text)
 			director, client, target := lan.Host(text), lan.Host(), netip.AddrPortFrom(prefix.Addr(), 53)
 			f := &rangeFixture{
-				t: t, guard: guardOf(director), nft: &nftables.Conn{NetNS: director.FD()}, clients: map[int]net.Conn{},
+				t: t, guard: guardOf(director), nft: &nftables.Conn{NetNS: director.FD()}, clients: map[int]net.Conn{}, sender: client.MAC("eth0"),
 				port: netstate.GuardKey{VIP: target.Addr(), Protocol: netstate.UDP, Port: target.Port()},
 			}
 			f.must(director.Do(func() (err error) {
@@ -160,9 +162,14 @@ func (f *rangeFixture) wantOnlyLookupsAdmit(want []int) {
 		got = append(got, host)
 	}
 	slices.Sort(got)
-	after, err := nft.CountedPackets(f.nft, chain, "all refused clients")
-	if dropped := int(after - before); !slices.Equal(got, want) || dropped != clientHosts-len(want) || err != nil {
-		f.t.Errorf("the lookups admit %v and drop %d packets (%v), want %v and %d", got, dropped, err, want, clientHosts-len(want))
+	dropped, wantDropped := 0, clientHosts-len(want)
+	for deadline := time.Now().Add(5 * time.Second); dropped < wantDropped && time.Now().Before(deadline); {
+		after, err := nft.CountedPackets(f.nft, chain, "all refused clients")
+		f.must(err)
+		dropped = int(after - before)
+	}
+	if !slices.Equal(got, want) || dropped != wantDropped {
+		f.t.Errorf("the lookups admit %v and drop %d packets, want %v and %d", got, dropped, want, wantDropped)
 	}
 }
 
