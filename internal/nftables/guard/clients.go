@@ -83,14 +83,38 @@ func (r restrictions) with(changes map[netstate.GuardKey]bool) restrictions {
 	return after
 }
 
-// queue replaces the restrictions of the services in after. It also rewrites existing chains,
-// because another program may have flushed them.
-func (r restrictions) queue(conn *nftables.Conn, after restrictions) error {
+// queueChains writes the chains of the restrictions. It also rewrites existing ones, because another
+// program may have flushed them.
+func (r restrictions) queueChains(conn *nftables.Conn) error {
 	var chains nft.Table
-	written := map[string]bool{}
+	written := map[string]bool{"": true}
+	for service, next := range r {
+		if !written[next.chain] {
+			written[next.chain] = true
+			chains.AddChain(inetTable(), nft.ChainSpec{Name: next.chain}, nft.FamilyOf(service.VIP).DropClients(next.clients)...)
+		}
+	}
+	return chains.Queue(conn)
+}
+
+// writeChains commits the chains before any element refers to them. A packet keeps the generation of rules
+// that it started with, but looks up the current elements (nft_do_chain in nf_tables_core.c). It would find
+// a chain of the same transaction empty, and be admitted.
+func (g Guard) writeChains(r restrictions) error {
+	conn, err := g.namespace().Connect()
+	if err != nil {
+		return err
+	}
+	if err := r.queueChains(conn); err != nil {
+		return err
+	}
+	return conn.Flush()
+}
+
+// queueElements sends the services in after to their new chains.
+func (r restrictions) queueElements(conn *nftables.Conn, after restrictions) error {
 	remove, add := map[entrySet][]nftables.SetElement{}, map[entrySet][]nftables.SetElement{}
 	for service, next := range after {
-		f := nft.FamilyOf(service.VIP)
 		set := restrictedKind.setFor(service)
 		element := elementOf(service)
 		if r[service].chain != "" {
@@ -101,13 +125,6 @@ func (r restrictions) queue(conn *nftables.Conn, after restrictions) error {
 		}
 		element.VerdictData = nft.ChainSpec{Name: next.chain}.JumpVerdict()
 		add[set] = append(add[set], element)
-		if !written[next.chain] {
-			written[next.chain] = true
-			chains.AddChain(inetTable(), nft.ChainSpec{Name: next.chain}, f.DropClients(next.clients)...)
-		}
-	}
-	if err := chains.Queue(conn); err != nil {
-		return err
 	}
 	for _, s := range entrySets(Ranges) {
 		if err := nft.QueueElements(conn, s.describe(), remove[s], add[s]); err != nil {

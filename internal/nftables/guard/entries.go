@@ -22,7 +22,7 @@ import (
 // Ensure first.
 var ErrNoTable = errors.New("the guard's nftables table does not exist")
 
-// Change adds and deletes entries in one atomic transaction. Each transaction costs an RCU grace
+// Change adds and deletes entries in one atomic transaction, after one for the chains of source ranges. Each transaction costs an RCU grace
 // period regardless of its size, so callers should batch changes. The last change to an entry wins.
 // Adding an existing entry or deleting a missing one is not an error. A new entry takes effect only
 // if Ensure has installed its Features.
@@ -62,6 +62,10 @@ func (g Guard) write(ctx context.Context, desired map[netstate.GuardKey]bool) er
 	if err != nil {
 		return err
 	}
+	after := before.with(desired)
+	if err := g.writeChains(after); err != nil {
+		return err
+	}
 	type elements struct{ remove, add []nftables.SetElement }
 	of := map[entrySet]*elements{}
 	for k, present := range desired {
@@ -85,8 +89,7 @@ func (g Guard) write(ctx context.Context, desired map[netstate.GuardKey]bool) er
 			return err
 		}
 	}
-	after := before.with(desired)
-	if err := before.queue(conn, after); err != nil {
+	if err := before.queueElements(conn, after); err != nil {
 		return err
 	}
 	limited, err := g.readLimits(ctx, maps.Keys(desired))

@@ -227,6 +227,12 @@ func TestManySourceRangesAreLookedUp(t *testing.T) {
 func TestChangeOfSourceRangesHasNoGap(t *testing.T) {
 	withRangeFixture(t, func(_ *testing.T, f *rangeFixture) {
 		f.refuse(evenHosts(1))
+		// These rules make it likely that a packet is in the chain when a transaction commits.
+		prerouting := f.chain("prerouting")
+		for range 10 {
+			f.nft.InsertRule(&nftables.Rule{Table: prerouting.Table, Chain: prerouting, Exprs: slices.Repeat(nft.Counter(), 128)})
+			f.must(f.nft.Flush())
+		}
 		f.underTraffic(func() {
 			for _, count := range slices.Repeat([]int{255, 254, 2}, 4) {
 				f.refuse(evenHosts(count))

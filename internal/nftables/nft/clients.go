@@ -18,7 +18,7 @@ const MaxComparedRanges = 4
 //
 // The chain has one rule for each range, from which DroppedClients reads it back. If there are many, two set
 // lookups precede them and decide every packet. Both act only on a match, so the result stays the same while a set
-// appears empty: recent kernels activate a new rule before the elements of its interval set (nft_set_commit_update
+// appears empty: a kernel may activate a new rule before the elements of its interval set (nft_set_commit_update
 // in nf_tables_api.c).
 func (f Family) DropClients(clients []netstate.ClientRange) []Rule {
 	var rules []Rule
@@ -87,7 +87,10 @@ func (f Family) complement(keys boundaries) boundaries {
 
 // sourceWithin is "ip saddr { first-last, ... }".
 func (f Family) sourceWithin(keys boundaries) Expr {
-	lookup := literal{Lookup: &expr.Lookup{SourceRegister: firstRegister}, set: nftables.Set{Name: "__set%d", KeyType: f.AddressType, Interval: true}}
+	lookup := literal{
+		Lookup: &expr.Lookup{SourceRegister: firstRegister},
+		set:    nftables.Set{Name: "__set%d", KeyType: f.AddressType, Interval: true},
+	}
 	for i, key := range keys {
 		lookup.elements = append(lookup.elements, nftables.SetElement{Key: key.AsSlice(), IntervalEnd: i%2 == 1})
 	}
