@@ -19,7 +19,7 @@ func (s homeSite) admitOnlyLAN(t *testing.T) {
 	for name, ranges := range map[string][2]string{"web": {"192.168.11.0/24", "198.18.%d.0/25"}, "six": {"fd00:11::/64", "2001:db8:9:%d::/65"}} {
 		list := fmt.Sprintf("%q", ranges[0])
 		for i := range 254 {
-			list += fmt.Sprintf(",%q", fmt.Sprintf(ranges[1], i))
+			list += fmt.Sprintf(",%q", fmt.Sprintf(ranges[1], i+1))
 		}
 		s.Patch(t, s.VirtualServer(t, name), `{"spec":{"sourceRanges":[`+list+`]}}`)
 	}
