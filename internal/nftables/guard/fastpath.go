@@ -32,13 +32,13 @@ func addFastPath(t *nft.Table, s Settings, prerouting, output *nft.Chain) {
 			checks.Add(nft.NewRule("untracked", verdict))
 			comment, verdict = "check", clientsChain.For(f).Goto()
 		}
-		match := isService(f)
+		var notSpoofed nft.Expr
 		if f == nft.IPv4 {
-			match = nft.All(match, nft.Not(nft.SourceIsLocal()))
+			notSpoofed = nft.Not(nft.SourceIsLocal())
 		}
 		t.Chains = append(t.Chains, checks)
-		// The sender is compared first, so that a director's packet does not look up its service twice.
-		prerouting.Add(f.Rule(comment+" external clients", isClient, match, verdict))
+		prerouting.Add(f.Rule(comment+" external clients", isService(f), isClient, notSpoofed, verdict))
+		match := nft.All(isService(f), notSpoofed)
 		if s.Features.Has(Proxied) {
 			// These must stay untagged, and count against the limit.
 			match = nft.All(match, f.Service().NotIn("proxied"+f.Version))
