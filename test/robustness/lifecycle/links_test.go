@@ -20,12 +20,12 @@ import (
 )
 
 var (
-	linkTime  = flag.Duration("link-time", 6*time.Second, "the length of each measurement of TestBenchLinks")
+	linkTime  = flag.Duration("link-time", 4*time.Second, "the length of each measurement of TestBenchLinks")
 	linkQueue = flag.Duration("link-queue", 50*time.Millisecond, "the delay of a full queue in TestBenchLinks")
 )
 
 const (
-	linkMbits          = 10
+	linkMbits          = 5
 	connectionsPerNode = 4
 	// defaultDirectors is the number of nodes that the manager labels.
 	defaultDirectors = 3
