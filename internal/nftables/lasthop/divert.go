@@ -35,7 +35,7 @@ func divertChain(service netstate.ServiceKey) *nftables.Chain {
 // diversion returns the chain for the node's own clients.
 func diversion(service netstate.ServiceKey, backends netstate.Backends) nft.Chain {
 	f := nft.FamilyOf(service.Key.Addr)
-	chain := nft.Chain{Chain: divertChain(service), Rules: checkSourceRanges(service, backends)}
+	chain := nft.Chain{Chain: divertChain(service), Rules: checkSourceRanges(backends)}
 	if backends.LeftToProxy {
 		// The guard tags a packet only if it keeps the port in IPVS, because a host port would capture it.
 		chain.Add(f.Rule("kept in this node's IPVS", nft.IsFromLocalClient(), f.IdentityDNAT()),

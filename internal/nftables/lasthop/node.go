@@ -30,7 +30,7 @@ func (h *LastHop) offerIPv6ToNode(want netstate.LastHop) error {
 	var t nft.Table
 	for service, backends := range want.Services {
 		if backends.Node && service.Key.Addr.Is6() {
-			rules := append(admissionRules(service, backends), offerToNode(backends.Pods[0])...)
+			rules := append(admissionRules(backends), offerToNode(backends.Pods[0])...)
 			t.Chains = append(t.Chains, nft.Chain{Chain: serviceChain(service), Rules: rules})
 		}
 	}

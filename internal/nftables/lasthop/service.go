@@ -22,7 +22,7 @@ func serviceChain(service netstate.ServiceKey) *nftables.Chain {
 func describeService(service netstate.ServiceKey, backends netstate.Backends) (t nft.Table) {
 	f := nft.FamilyOf(service.Key.Addr)
 	slots := slotsOf(backends)
-	chain := nft.Chain{Chain: serviceChain(service), Rules: admissionRules(service, backends)}
+	chain := nft.Chain{Chain: serviceChain(service), Rules: admissionRules(backends)}
 	if len(backends.Masqueraded) > 0 {
 		chain.Add(markForMasquerading())
 	}
@@ -40,28 +40,12 @@ func describeService(service netstate.ServiceKey, backends netstate.Backends) (t
 	if backends.Diverted {
 		t.Chains = append(t.Chains, diversion(service, backends))
 	}
-	if len(backends.Refused) > 0 {
-		t.AddChain(podsTable(), refusalChain(service), f.DropClients(backends.Refused)...)
-	}
 	return t
 }
 
-// refusalChain returns the chain that enforces a service's source ranges. It exists only if the service has any.
-func refusalChain(service netstate.ServiceKey) nft.ChainSpec {
-	return nft.ChainSpec{Name: serviceChain(service).Name + "-clients"}
-}
-
-// checkSourceRanges returns the rule that jumps to refusalChain, if that exists.
-func checkSourceRanges(service netstate.ServiceKey, backends netstate.Backends) []nft.Rule {
-	if len(backends.Refused) == 0 {
-		return nil
-	}
-	return []nft.Rule{nft.NewRule("source ranges", refusalChain(service).Jump())}
-}
-
 // admissionRules returns the first rules of a service's chain.
-func admissionRules(service netstate.ServiceKey, backends netstate.Backends) []nft.Rule {
-	rules := checkSourceRanges(service, backends)
+func admissionRules(backends netstate.Backends) []nft.Rule {
+	rules := checkSourceRanges(backends)
 	if backends.Closed {
 		// A reset would fail the client, whereas a director can send its retransmission to another node.
 		rules = append(rules, nft.NewRule("the pods fail their checks", nft.Drop()))

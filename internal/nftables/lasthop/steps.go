@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
 // Estimated sizes, in bytes, of the netlink messages of a service.
@@ -27,8 +28,15 @@ func nextStep(have, want netstate.LastHop) netstate.LastHop {
 	}
 	order := slices.SortedFunc(maps.Keys(sizes), func(a, b netstate.ServiceKey) int { return cmp.Compare(sizes[a], sizes[b]) })
 	count, total := 0, 0
+	counted := map[nft.ChainSpec]bool{}
 	for ; count < len(order) && total < maxStepBytes; count++ {
 		total += sizes[order[count]]
+		refused := want.Services[order[count]].Refused
+		if chain := refusalChain(refused); !counted[chain] {
+			counted[chain] = true
+			// A range has a rule, and two elements in each of two sets.
+			total += len(refused) * (ruleBytes + 4*elementBytes)
+		}
 	}
 	if count == len(order) {
 		return want
@@ -55,10 +63,9 @@ func sizeOf(b netstate.Backends) int {
 	} else if b.Persistence == 0 {
 		_, slots = sharesOf(b.Pods[:min(len(b.Pods), maxSlots)])
 	}
-	rules := 2 + len(b.Refused) + len(b.Bypasses) + 3*len(affinityPods(b))
+	rules := 2 + min(len(b.Refused), 1) + len(b.Bypasses) + 3*len(affinityPods(b))
 	if b.Diverted {
 		rules, slots = rules+2, slots+persistentSlots
 	}
-	// A range has two elements in each of two sets.
-	return rules*ruleBytes + (int(slots)+4*len(b.Refused))*elementBytes
+	return rules*ruleBytes + int(slots)*elementBytes
 }

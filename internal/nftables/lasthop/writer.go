@@ -100,6 +100,9 @@ func (w *writer) change(have, want netstate.LastHop) error {
 	if err := w.changeLayout(have, want); err != nil {
 		return err
 	}
+	if err := (nft.Table{Chains: refusalChains(incoming, have)}).Queue(w.conn); err != nil {
+		return err
+	}
 	// The elements of the verdict maps refer to these chains, which must therefore be queued before them.
 	for service, backends := range incoming.Services {
 		if err := describeService(service, backends).Queue(w.conn); err != nil {
@@ -122,10 +125,10 @@ func (w *writer) change(have, want netstate.LastHop) error {
 		if before.Diverted && !after.Diverted {
 			w.deleteChain(divertChain(service))
 		}
-		if len(before.Refused) > 0 && len(after.Refused) == 0 {
-			w.deleteChain(refusalChain(service).In(podsTable()).Chain)
-		}
 		w.deleteAffinity(service, before, after)
+	}
+	for _, chain := range refusalChains(outgoing, want) {
+		w.deleteChain(chain.Chain)
 	}
 	return nil
 }
