@@ -66,7 +66,7 @@ func (s *session) newLink(name string) (link, error) {
 		l.prober = peerprobe.New(s.env, peerprobe.Config{
 			Interface: name, Representative: s.vips.Representative, Plans: s.Plans.Store.Plans,
 			Report: s.elections.SetProbeResult, Ping: s.cfg.Network.Ping, Workers: s.cfg.Cluster.Workers,
-			Dial: s.cfg.Network.Dial,
+			Dial: s.cfg.Network.Dial, Silent: s.silentNodes,
 			Routers: func() []netip.Addr {
 				routers, _ := s.links.nextHops(s.env.View(), name)
 				return routers

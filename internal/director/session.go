@@ -12,6 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/attract/bgproutes"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/peerhealth"
+	"github.com/lvs-operator/lvs-operator/internal/director/evidence/peerprobe"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/selfcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
 	"github.com/lvs-operator/lvs-operator/internal/director/observe/reversepath"
@@ -47,6 +48,7 @@ type session struct {
 	relay       *handoff.Relay
 	connSync    *handoff.ConnSync
 	health      *peerhealth.Exchange
+	silentNodes *peerprobe.SilentNodes
 	servers     *hosts.CutOff
 	firewall    *selfcheck.Checker
 	reversePath *reversepath.Checker
@@ -77,6 +79,7 @@ func (s *session) run(ctx context.Context) (handedOver bool) {
 	wg.Go(func() { wakeup.Restart(running, s.relink, s.runLinks) })
 	wg.Go(func() { s.bgpRoutes.Run(running) })
 	wg.Go(func() { s.Plans.Hosts.Run(running) })
+	wg.Go(func() { s.silentNodes.Run(running, &s.Urgent, s.Plans.SetSilentNodes) })
 	if s.cfg.Network.Statistics != nil {
 		wg.Go(func() { s.limiter.Run(running) })
 	}
@@ -250,6 +253,10 @@ func (s *session) onTransition(t roles.Transition) {
 	if t.Active && unreachable {
 		// The node has just failed a probe, so relaying to it is pointless.
 		s.relay.Suspend(s.env.View().Groups[t.Group].Previous)
+	}
+	// Behind a switch that answers ARP for dead nodes, or in another rack, a probe alone ejects nothing.
+	if t.Active && t.Reason == string(election.HolderDead) {
+		s.silentNodes.Add(s.env.View().Groups[t.Group].Previous, s.env.Clock.Now())
 	}
 }
 

@@ -16,9 +16,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
 	"github.com/lvs-operator/lvs-operator/internal/liveness"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
-// Gossip, an ARP probe and the Lease together replace a dead node, but not one that still answers.
+// Gossip, an ARP probe and the Lease together replace a dead node, but not one that still answers. Its servers are ejected.
 func TestDeadNodeIsReplacedBeforeLeaseExpires(t *testing.T) {
 	for name, answers := range map[string]bool{"node is silent": false, "kernel answers": true} {
 		t.Run(name, func(t *testing.T) {
@@ -35,6 +36,7 @@ func TestDeadNodeIsReplacedBeforeLeaseExpires(t *testing.T) {
 				renew(l)
 				p.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-2", Address: peerAddr, MAC: macOf2.String(), Live: true, Candidate: true}})
 				p.plan(vip1)
+				p.Plans.Program(plantest.Plan(vip1, rs1, peerAddr))
 				advance(time.Second)
 				s := p.current()
 				claims := []gossip.Claim{{Epoch: 4, Confirmed: true}}
@@ -67,6 +69,9 @@ func TestDeadNodeIsReplacedBeforeLeaseExpires(t *testing.T) {
 				}
 				if p.leads(0) == answers {
 					t.Errorf("active: %t, holder %q", p.leads(0), l.holder())
+				}
+				if weight := n.fake.State().Destinations[plantest.Destination(vip1, peerAddr)].Weight; (weight > 0) != answers {
+					t.Errorf("the server on lb-2 has weight %d", weight)
 				}
 				if last := p.Status().LastTransition; !answers && (last == nil || last.Reason != "Active: "+string(election.HolderDead)) {
 					t.Errorf("last transition = %+v", last)

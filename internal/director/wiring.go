@@ -10,6 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/attract/bgproutes"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/hosts"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/peerhealth"
+	"github.com/lvs-operator/lvs-operator/internal/director/evidence/peerprobe"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/selfcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
 	"github.com/lvs-operator/lvs-operator/internal/director/observe/reversepath"
@@ -143,6 +144,7 @@ func (s *session) wireChecks() {
 	cfg := &s.cfg
 	worker := s.Plans.Worker
 	s.health = peerhealth.New(s.env, s.gossip, worker, worker.Store.HealthReports)
+	s.silentNodes = peerprobe.NewSilentNodes(s.env)
 	s.limiter = s.newLimiter()
 	check := selfcheck.Config{
 		Firewall: cfg.Network.Firewall,

@@ -79,6 +79,40 @@ func (d Desired) EjectableAt(to netip.AddrPort, statusOf func(health.Probe) heal
 	return services
 }
 
+// EjectableOn returns the ejections of the servers on a silent node.
+//
+// The node may only be paused, so this omits the services in which weight 0 moves existing clients. Persistence would
+// bind them to another server, and Maglev hashing would reset the connections that this director has no entry for.
+func (d Desired) EjectableOn(node ejection.Node) ejection.Set {
+	set := ejection.Set{}
+	add := func(key netstate.DestinationKey) {
+		if !slices.Contains(node.Addresses, d.nextHop(key, nil)) && d.PodNodes[key.Addr] != node.Name {
+			return
+		}
+		if service := d.State.Services[key.Service]; d.ejects(key.Service) && service.Persistence == 0 && !service.Ordered() {
+			set[key] = ejection.Ejection{Since: node.Since, Cause: "its node does not answer", OfNode: true}
+		}
+	}
+	for key := range d.State.Destinations {
+		add(key)
+	}
+	for key := range d.Delivered {
+		add(key)
+	}
+	return set
+}
+
+// addPodNode records the node of a pod that gets its packets directly, because nothing else in the plan shows that node.
+func (d *Desired) addPodNode(c *candidate) {
+	if c.pod == nil || c.pod.HostNetwork || c.node.IsValid() || c.method.Kernel != netstate.DR {
+		return
+	}
+	if d.PodNodes == nil {
+		d.PodNodes = map[netip.Addr]string{}
+	}
+	d.PodNodes[c.addr] = c.pod.Node
+}
+
 // isPod reports whether a real server is a pod. In a plan from the checkpoint, a pod with direct routing counts as a host.
 func (d Desired) isPod(key netstate.DestinationKey) bool {
 	if name := d.Servers[key].Pod; name != "" {

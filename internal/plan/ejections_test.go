@@ -3,6 +3,7 @@ package plan
 import (
 	"net/netip"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -113,6 +114,51 @@ func TestOnlyOtherHostsWithDirectRoutingNeedTheVIP(t *testing.T) {
 		desired.Servers = map[netstate.DestinationKey]Server{testWeb1: {Pod: tc.pod}}
 		if got := desired.Ejectable(testWeb.Port, byPort(nil), []netip.Addr{tc.own}); len(got) != 1 || got[0].NeedsVIP != tc.want {
 			t.Errorf("%s: got %v, want one server with NeedsVIP = %t", name, got, tc.want)
+		}
+	}
+}
+
+func TestServersOnASilentNode(t *testing.T) {
+	node := ejection.Node{Name: "lb-2", Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.31"), testWeb1.Addr}}
+	deliverBy := func(addr netip.Addr) func(*Desired) {
+		return func(d *Desired) {
+			d.Nodes = map[netip.Addr]netip.Addr{netstate.DeliveryAddress(addr): addr}
+			d.Delivered = map[netstate.DestinationKey]Delivered{testWeb2: {By: netstate.DeliveryAddress(addr)}}
+		}
+	}
+	for name, tc := range map[string]struct {
+		change func(*Desired)
+		want   int
+	}{
+		"the node itself":           {func(*Desired) {}, 1},
+		"a pod behind it":           {deliverBy(node.Addresses[0]), 2},
+		"a pod behind another node": {deliverBy(netip.MustParseAddr("192.0.2.32")), 1},
+		"a pod with direct routing": {func(d *Desired) { d.PodNodes = map[netip.Addr]string{testWeb2.Addr: "lb-2"} }, 2},
+		"detection is disabled":     {func(d *Desired) { d.Policies[testWeb] = &Policy{NoEjection: true} }, 0},
+		"persistence":               {func(d *Desired) { d.State.Services[testWeb] = netstate.Service{Scheduler: "wrr", Persistence: 60} }, 0},
+		"Maglev hashing": {func(d *Desired) {
+			d.State.Services[testWeb] = netstate.Service{Scheduler: "mh", Flags: netstate.Fallback}
+		}, 0},
+	} {
+		desired := guardedPair()
+		tc.change(&desired)
+		if got := desired.EjectableOn(node); len(got) != tc.want {
+			t.Errorf("%s: got %v, want %d servers", name, got, tc.want)
+		}
+	}
+}
+
+func TestPausedNodeReturnsWithoutSlowStart(t *testing.T) {
+	for _, ofNode := range []bool{true, false} {
+		desired := guardedPair()
+		desired.State.Destinations[testWeb1] = netstate.Destination{Weight: 100}
+		desired.Policies[testWeb] = &Policy{Quorum: 1, Scale: 1, SlowStart: time.Minute}
+		state, memory := desired.State, Memory{}
+		for _, out := range []ejection.Set{nil, {testWeb1: {OfNode: ofNode}}, nil} {
+			state, memory, _ = Evaluate(desired, netstate.Observation{State: state}, Health{Status: byPort(nil), Ejected: out}, memory, noon)
+		}
+		if weight := state.Destinations[testWeb1].Weight; (weight == 100) != ofNode {
+			t.Errorf("after an ejection with OfNode = %t, the weight is %d of 100", ofNode, weight)
 		}
 	}
 }

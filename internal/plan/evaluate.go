@@ -197,7 +197,12 @@ func (e *evaluation) setWeight(key netstate.DestinationKey, condition condition)
 		destination.Weight = e.rampWeight(key, destination.Weight)
 	case adopted:
 		destination.Weight = e.adoptedWeight(key, destination.Weight)
-	case ejected, spare:
+	case ejected:
+		if e.later.Ejected[key].OfNode {
+			e.rampWeight(key, destination.Weight) // This keeps the progress of its slow start.
+		}
+		destination.Weight = 0
+	case spare:
 		destination.Weight = 0
 	case down:
 		// One director may have seen this server up, while another started after it had failed. Both must get the

@@ -136,6 +136,7 @@ func (d *Desired) addDestinations(
 		if server != candidate.implied() {
 			d.Servers[key] = server
 		}
+		d.addPodNode(candidate)
 		// The unready pod of a Service keeps its connections, so it stays at weight 0. A UDP flow has no end,
 		// however, and would never leave such a pod. For UDP, the pod counts as down instead.
 		paused := candidate.keepsOpen && candidate.unready != "" && service.Protocol != netstate.UDP

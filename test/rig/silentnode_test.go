@@ -25,6 +25,8 @@ const (
 	graceBound = 33 * time.Second
 	// synBound covers the first retransmission of a SYN after those 3 s, which comes at 7 s at the latest.
 	synBound = 8 * time.Second
+	// longPause fails the check of a node. briefPause does not, so only the election can have the node's pod ejected.
+	longPause, briefPause = 4 * time.Second, 600 * time.Millisecond
 	// workerPod is the only pod behind the IPv6 VIP. The IPv4 VIP also has one on each director.
 	workerPod        = "on-worker"
 	readExpireNodest = "cat /proc/sys/net/ipv4/vs/expire_nodest_conn"
@@ -57,11 +59,16 @@ func TestSilentNode(t *testing.T) {
 	s.awaitSynced(t)
 	t.Run("a worker pauses", func(t *testing.T) {
 		s.awaitAllNodes(t)
-		s.keepsConnectionsInPause(t, s.worker)
+		s.keepsConnectionsInPause(t, s.worker, longPause)
 	})
 	t.Run("the active director pauses", func(t *testing.T) {
 		s.awaitAllNodes(t)
-		s.keepsConnectionsInPause(t, s.Holder(t, 0))
+		s.keepsConnectionsInPause(t, s.Holder(t, 0), longPause)
+	})
+	t.Run("the active director pauses briefly", func(t *testing.T) {
+		s.awaitAllNodes(t)
+		s.awaitSynced(t)
+		s.keepsConnectionsInPause(t, s.Holder(t, 0), briefPause)
 	})
 	t.Run("a worker dies", s.resetsAfterGracePeriod)
 }
@@ -76,7 +83,7 @@ func (s silentNodeSite) awaitAllNodes(t *testing.T) {
 	}
 }
 
-func (s silentNodeSite) keepsConnectionsInPause(t *testing.T, node *rigtest.Node) {
+func (s silentNodeSite) keepsConnectionsInPause(t *testing.T, node *rigtest.Node, pause time.Duration) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	idle, busy := map[string]*load.Held{}, map[string]func() []error{}
@@ -89,9 +96,10 @@ func (s silentNodeSite) keepsConnectionsInPause(t *testing.T, node *rigtest.Node
 	if witness == node {
 		witness = s.Directors[1]
 	}
-	heal, end := node.Cut(t, network.LAN), time.Now().Add(4*time.Second)
-	witness.AwaitRealServers(t, webVIP, 2)
-	time.Sleep(time.Until(end))
+	heal := node.Cut(t, network.LAN)
+	time.Sleep(pause)
+	// The pause ends only afterward, so a late result must not be awaited.
+	awaitOutput(t, 0, witness.Name, "ipvsadm -Sn", " -w 0", true)
 	heal()
 	s.awaitAllNodes(t)
 	stop()

@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"errors"
+	"maps"
 	"net/netip"
 	"strings"
 
@@ -19,8 +20,37 @@ import (
 // Report returns the result of a health check.
 func (m *Manager) Report(p health.Probe) health.Report { return m.Health.Report(p) }
 
-// Ejected returns the servers of a VIP that passive failure detection has ejected.
-func (m *Manager) Ejected(key netstate.Key) ejection.Set { return m.Detector.Ejected(key) }
+// Ejected returns the servers of a VIP that are on a silent node, or that passive failure detection has ejected.
+func (m *Manager) Ejected(key netstate.Key) ejection.Set {
+	set := ejection.Set{}
+	for _, node := range *m.silentNodes.Load() {
+		desired, _ := m.Store.Plan(key)
+		maps.Copy(set, desired.EjectableOn(node))
+	}
+	maps.Copy(set, m.Detector.Ejected(key))
+	return set
+}
+
+// SetSilentNodes ejects the servers on some nodes, and lets those on all others return. It reconciles only the VIPs
+// that this affects. Calls must not overlap.
+func (m *Manager) SetSilentNodes(nodes map[string]ejection.Node) {
+	before := *m.silentNodes.Swap(&nodes)
+	changed := map[string]ejection.Node{}
+	maps.Copy(changed, before)
+	for name, node := range nodes {
+		changed[name] = node
+		if _, known := before[name]; known {
+			delete(changed, name)
+		}
+	}
+	for _, node := range changed {
+		for _, desired := range m.Store.Plans() {
+			if len(desired.EjectableOn(node)) > 0 {
+				m.Worker.HealthChanged(desired.Key)
+			}
+		}
+	}
+}
 
 // PeerStatuses returns the active director's health results for a plan.
 func (m *Manager) PeerStatuses(desired plan.Desired) programmer.PeerStatuses {
@@ -49,6 +79,7 @@ func (m *Manager) newDetector() *passive.Detector {
 	return passive.New(passive.Config{
 		Kernel: m.cfg.Handshakes, Enabled: m.Store.Ejects, Services: m.ejectableAt, Report: m.Report, Probe: passive.Probe,
 		ProbeVIP: m.cfg.ProbeVIP, Drops: m.cfg.Drops, SharedPoll: m.cfg.Director.PollHandshakes, Log: m.cfg.Log,
+		Suspect: m.cfg.Director.SuspectHost,
 		Changed: func(server netstate.DestinationKey, cause error) {
 			m.Worker.HealthChanged(server.Service.Key)
 			if desired, _ := m.Store.Plan(server.Service.Key); errors.Is(cause, passive.ErrReset) {

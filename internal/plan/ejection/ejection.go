@@ -45,6 +45,15 @@ type Ejection struct {
 	Since time.Time
 	// Cause is the error of the probe.
 	Cause string
+	// OfNode means that the server's node is silent. It may only be paused, so the server returns without a slow start.
+	OfNode bool
+}
+
+// Node is a node that has stopped answering.
+type Node struct {
+	Name      string
+	Addresses []netip.Addr
+	Since     time.Time
 }
 
 // Set holds ejected servers.

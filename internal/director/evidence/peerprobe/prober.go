@@ -2,6 +2,7 @@
 // gossip alone proves nothing, so a Prober checks whether the director's node and VIPs still
 // answer. It probes reference hosts at the same time, to distinguish a dead node from this
 // director's own isolation. Start with Prober.Run. proof.go handles switches that answer for dead nodes.
+// silentnodes.go keeps new connections from the servers on a node that has failed a probe.
 package peerprobe
 
 import (
@@ -53,6 +54,8 @@ type Config struct {
 	Dial Dial
 	// Report passes a result to a group's elector.
 	Report func(group int, result election.NetworkProbe)
+	// Silent learns which nodes have answered a probe, and which have not.
+	Silent *SilentNodes
 }
 
 // Prober probes the directors that the decisions in the View name, on one link.
@@ -63,6 +66,9 @@ type Prober struct {
 	// joined is notified when a peer has appeared.
 	joined   wakeup.Signal
 	connects func(ctx context.Context, to netip.AddrPort, pool string) error
+	// suspected holds the arguments of Suspect, which also notifies suspicion.
+	suspected wakeup.Set[netip.Addr]
+	suspicion wakeup.Signal
 
 	mu sync.Mutex
 	// inFlight holds the nodes that are being probed.
@@ -84,6 +90,7 @@ func New(env *state.Env, cfg Config) *Prober {
 		cfg:          cfg,
 		requested:    wakeup.NewSignal(),
 		joined:       wakeup.NewSignal(),
+		suspicion:    wakeup.NewSignal(),
 		connects:     cfg.Dial.connectToGossip,
 		inFlight:     map[string]bool{},
 		reportedAt:   map[int]time.Time{},
@@ -102,6 +109,7 @@ func (p *Prober) Run(ctx context.Context, network Network) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { p.watchReferences(ctx, network) })
+	wg.Go(func() { p.watchSuspected(ctx, network) })
 	for p.requested.Await(ctx) {
 		for _, node := range p.suspects() {
 			if p.begin(node) {
@@ -150,6 +158,7 @@ func (p *Prober) probeAndReport(ctx context.Context, network Network, node strin
 		p.env.Log.Warn("Failed to probe another director", "node", node, "error", err)
 	}
 	for number, result := range results {
+		p.recordSilence(result)
 		if p.env.View().Groups[number].Decision.Probe != node {
 			continue
 		}

@@ -104,7 +104,7 @@ func newFixture() *fixture {
 	f := &fixture{Prober: New(env, Config{
 		Interface: "eth0", Representative: func(group int) netip.Addr { return statetest.VIP(group, 2) },
 		Plans:  func() iter.Seq2[uint64, plan.Desired] { return maps.All(map[uint64]plan.Desired{1: desired}) },
-		Report: func(int, election.NetworkProbe) {},
+		Report: func(int, election.NetworkProbe) {}, Silent: NewSilentNodes(env),
 	})}
 	f.decide(0, election.Decision{Probe: "lb-2", Holder: "lb-2", At: env.Clock.Now()})
 	f.decide(1, election.Decision{Holder: "lb-3"})

@@ -1,0 +1,159 @@
+package peerprobe
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+)
+
+const (
+	// silenceTTL is how long a failed probe counts. It exceeds the time in which the check of a node fails, and the
+	// time between the election's probes of a missing candidate.
+	silenceTTL = 3 * time.Second
+	// returnInterval is how often the heartbeats of silent nodes are examined.
+	returnInterval = 100 * time.Millisecond
+	// suspectTimeout is how long a node has to answer a probe for Prober.Suspect.
+	suspectTimeout = 100 * time.Millisecond
+)
+
+// SilentNodes tracks the directors whose nodes have failed a probe, and have not been heard since. Their
+// servers are ejected, about a second before the checks of those nodes fail. It is safe for concurrent use.
+type SilentNodes struct {
+	env   *state.Env
+	added wakeup.Signal
+
+	mu sync.Mutex
+	// failedAt has the start of each node's last failed probe, by Env.Clock.
+	failedAt map[string]time.Time
+}
+
+// NewSilentNodes returns an empty SilentNodes.
+func NewSilentNodes(env *state.Env) *SilentNodes {
+	return &SilentNodes{env: env, added: wakeup.NewSignal(), failedAt: map[string]time.Time{}}
+}
+
+// Add records that a node has failed a probe that began at a time of Env.Clock. It never blocks.
+func (s *SilentNodes) Add(node string, at time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.failedAt[node] = at
+	s.added.Notify()
+}
+
+func (s *SilentNodes) remove(node string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.failedAt, node)
+}
+
+// Run passes the silent nodes to eject until ctx ends, and then none. It is idle while all nodes answer.
+func (s *SilentNodes) Run(ctx context.Context, urgent *wakeup.Gate, eject func(map[string]ejection.Node)) {
+	defer eject(nil)
+	// A failed probe usually causes a takeover. The pause lets its announcements close the gate, so that they go first.
+	for s.added.Await(ctx) && wakeup.Sleep(ctx, wakeup.Debounce) {
+		for nodes := map[string]ejection.Node(nil); ; {
+			urgent.Wait(ctx)
+			nodes = s.next(nodes)
+			eject(nodes)
+			if len(nodes) == 0 || !wakeup.Wait(ctx, s.added, returnInterval) {
+				break
+			}
+		}
+	}
+}
+
+// next returns the nodes that are silent now, given the previous result.
+func (s *SilentNodes) next(before map[string]ejection.Node) map[string]ejection.Node {
+	set, now := s.env.Peers(), s.env.Clock.Now()
+	s.mu.Lock()
+	maps.DeleteFunc(s.failedAt, func(name string, at time.Time) bool {
+		m, _ := set.Gossip.Member(name)
+		return m.LastSeen.After(at) || now.Sub(at) >= silenceTTL || set.ByNode(name).Node == ""
+	})
+	names := slices.Collect(maps.Keys(s.failedAt))
+	s.mu.Unlock()
+	nodes := map[string]ejection.Node{}
+	for _, name := range names {
+		node, known := before[name]
+		if !known {
+			node = ejection.Node{Name: name, Addresses: set.ByNode(name).Addresses(), Since: time.Now()}
+			s.env.Log.Warn("Ejecting the real servers on a node that does not answer", "node", name)
+		}
+		nodes[name] = node
+	}
+	return nodes
+}
+
+// recordSilence counts only missing ARP and NDP replies, while another host answers. A new firewall rule silences
+// the other probes of a healthy node too.
+func (p *Prober) recordSilence(result election.NetworkProbe) {
+	switch {
+	case result.NodeReplied:
+		p.cfg.Silent.remove(result.Node)
+	case result.HostsReplied > 0 && !result.Proxied && !p.env.Peers().ByNode(result.Node).OtherRack:
+		p.cfg.Silent.Add(result.Node, result.Start)
+	}
+}
+
+// Suspect requests a probe of a host whose connections wait for their handshakes, if it is a director. The heartbeats
+// of a standby are too rare to show its death as soon. It never blocks.
+func (p *Prober) Suspect(host netip.Addr) {
+	p.suspected.Add(host)
+	p.suspicion.Notify()
+}
+
+// watchSuspected runs one round of probes at a time, so that clients cannot cause a flood of requests.
+func (p *Prober) watchSuspected(ctx context.Context, network Network) {
+	for p.suspicion.Await(ctx) {
+		hosts := p.suspected.Take()
+		isSuspected := func(addr netip.Addr) bool { _, found := hosts[addr]; return found }
+		var round sync.WaitGroup
+		for _, peer := range p.env.Peers().List {
+			if !peer.OtherRack && slices.ContainsFunc(peer.Addresses(), isSuspected) {
+				round.Go(func() { p.probeSuspected(ctx, network, peer) })
+			}
+		}
+		round.Wait()
+	}
+}
+
+// probeSuspected asks the node's kernel, which answers ARP and NDP however busy its servers are. Confirm repeats its
+// requests, so a lost packet fails no probe.
+func (p *Prober) probeSuspected(ctx context.Context, network Network, peer peers.Peer) {
+	addresses := peer.Addresses()
+	references := p.responsiveReferences(addresses)
+	suspicion := neighbor.Suspicion{Suspect: addresses, References: references, Timeout: suspectTimeout}
+	found, err := network.Confirm(ctx, slices.Concat(addresses, references), suspicion)
+	if err != nil {
+		return // The probes of passive failure detection still run.
+	}
+	p.recordAnswers(found)
+	isSilent := countAnswered(found, addresses) == 0 && countAnswered(found, references) > 0
+	if isSilent && p.recordMiss(peer.Address) {
+		p.cfg.Silent.Add(peer.Node, p.env.Clock.FromBoot(found.Begun))
+	}
+}
+
+// recordMiss reports whether a host had answered in time until now. A host behind a slow link fails every probe,
+// which says nothing about its health.
+func (p *Prober) recordMiss(host netip.Addr) (isFirst bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, r := range p.references {
+		if r.addr == host {
+			p.references[i].missed = true
+			return !r.answeredAt.IsZero() && !r.missed
+		}
+	}
+	return false
+}
