@@ -162,3 +162,12 @@ func TestPausedNodeReturnsWithoutSlowStart(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanHasTheNodesOfPodsWithDirectRouting(t *testing.T) {
+	s := podSnapshot(makePod("web-1", "192.168.11.101"), makePod("web-2", "192.168.11.102"))
+	s.Pods[1].Node = "node-3"
+	want := map[netip.Addr]string{s.Pods[0].Addresses[0]: "node-1", s.Pods[1].Addresses[0]: "node-3"}
+	if diff := cmp.Diff(want, mustPlan(t, s).PodNodes, byValue...); diff != "" {
+		t.Errorf("nodes (-want +got):\n%s", diff)
+	}
+}

@@ -100,9 +100,16 @@ func (p *Prober) recordSilence(result election.NetworkProbe) {
 	switch {
 	case result.NodeReplied:
 		p.cfg.Silent.remove(result.Node)
-	case result.HostsReplied > 0 && !result.Proxied && !p.env.Peers().ByNode(result.Node).OtherRack:
+	case result.HostsReplied > 0 && !result.Proxied && p.hasAnswered(p.env.Peers().ByNode(result.Node).Address):
 		p.cfg.Silent.Add(result.Node, result.Start)
 	}
+}
+
+// hasAnswered reports whether a host has ever answered a probe in time. One behind a router has not.
+func (p *Prober) hasAnswered(host netip.Addr) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.references, func(r reference) bool { return r.addr == host && !r.answeredAt.IsZero() })
 }
 
 // Suspect requests a probe of a host whose connections wait for their handshakes, if it is a director. The heartbeats

@@ -80,6 +80,10 @@ func TestProbesOfTheElectionEject(t *testing.T) {
 		e.recordSilence(election.NetworkProbe{Node: "lb-2", Start: e.env.Clock.Now(), HostsReplied: 1, Proxied: true})
 		e.wantAfter(wakeup.Debounce)
 	})
+	runEjector(t, "the node is behind a router", func(e *ejector) {
+		e.recordSilence(election.NetworkProbe{Node: "lb-9", Start: e.env.Clock.Now(), HostsReplied: 1})
+		e.wantAfter(wakeup.Debounce)
+	})
 	runEjector(t, "the node answers again", func(e *ejector) {
 		e.cfg.Silent.Add("lb-2", e.env.Clock.Now())
 		e.wantAfter(wakeup.Debounce, "lb-2")
