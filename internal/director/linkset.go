@@ -59,13 +59,6 @@ func (s *linkSet) requestProbe() {
 	}
 }
 
-// suspect is peerprobe.Prober.Suspect on the primary link.
-func (s *linkSet) suspect(host netip.Addr) {
-	if links := s.all(); len(links) > 0 {
-		links[0].prober.Suspect(host)
-	}
-}
-
 // evidence is peerprobe.Prober.Evidence on the primary link.
 func (s *linkSet) evidence(node string) (hasReference, proven bool) {
 	if links := s.all(); len(links) > 0 {

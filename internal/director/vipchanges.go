@@ -39,12 +39,6 @@ func (d pipelineOwner) NodeOf(mac ethernet.MAC) string { return d.peers.Snapshot
 
 func (d pipelineOwner) OwnAddresses() []netip.Addr { return d.Local().Own }
 
-func (d pipelineOwner) SuspectHost(addr netip.Addr) {
-	if s := d.current(); s != nil {
-		s.links.suspect(addr)
-	}
-}
-
 func (d pipelineOwner) PollHandshakes() bool {
 	checksPorts := d.Ports.Poll(d.cfg.Network.Handshakes)
 	return d.tunnels.Poll(d.cfg.Network.Handshakes) || checksPorts

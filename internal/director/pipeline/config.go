@@ -60,8 +60,6 @@ type Director interface {
 	PollHandshakes() bool
 	// PodRefused is called when a server with a closed port is ejected. node is its plan.Delivered.By, if it has one.
 	PodRefused(node netip.Addr)
-	// SuspectHost is passive.Config.Suspect.
-	SuspectHost(netip.Addr)
 }
 
 // Cluster answers questions about the objects in the API server.

@@ -170,5 +170,4 @@ func (*surroundings) NodeOf(ethernet.MAC) string         { return "" }
 func (*surroundings) OwnAddresses() []netip.Addr         { return nil }
 func (*surroundings) PollHandshakes() bool               { return false }
 func (*surroundings) PodRefused(netip.Addr)              {}
-func (*surroundings) SuspectHost(netip.Addr)             {}
 func (*surroundings) PodRuns(plan.PodAddress) bool       { return true }

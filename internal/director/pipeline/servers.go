@@ -79,7 +79,6 @@ func (m *Manager) newDetector() *passive.Detector {
 	return passive.New(passive.Config{
 		Kernel: m.cfg.Handshakes, Enabled: m.Store.Ejects, Services: m.ejectableAt, Report: m.Report, Probe: passive.Probe,
 		ProbeVIP: m.cfg.ProbeVIP, Drops: m.cfg.Drops, SharedPoll: m.cfg.Director.PollHandshakes, Log: m.cfg.Log,
-		Suspect: m.cfg.Director.SuspectHost,
 		Changed: func(server netstate.DestinationKey, cause error) {
 			m.Worker.HealthChanged(server.Service.Key)
 			if desired, _ := m.Store.Plan(server.Service.Key); errors.Is(cause, passive.ErrReset) {

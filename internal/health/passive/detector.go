@@ -53,7 +53,7 @@ type Kernel interface {
 	Close()
 }
 
-// Config configures a Detector. All fields but SharedPoll, ProbeVIP, Suspect and Drops are required, and only the probes may block.
+// Config configures a Detector. All fields but SharedPoll, ProbeVIP and Drops are required, and only the probes may block.
 type Config struct {
 	Kernel Kernel
 	// Enabled reports whether any service can eject a server.
@@ -69,8 +69,6 @@ type Config struct {
 	Probe func(netip.AddrPort) error
 	// ProbeVIP is like Probe, but sends its SYN for the VIP to a host, as direct routing does.
 	ProbeVIP func(netstate.Path) error
-	// Suspect is called with the next hop of a path that waits for handshakes, about once a second for each path.
-	Suspect func(via netip.Addr)
 	// Drops makes a timeout of Probe inconclusive.
 	Drops health.Drops
 	// Changed is called when a server has been ejected, or with a nil cause when it has returned.
@@ -248,9 +246,6 @@ type waitingPaths = map[netstate.Path]time.Duration
 
 // investigate starts the probes for a waiting path. It returns false if too many are running.
 func (d *Detector) investigate(p *prober, path netstate.Path, waiting waitingPaths) bool {
-	if p == d.atAddress && d.cfg.Suspect != nil {
-		d.cfg.Suspect(path.Via)
-	}
 	trust := p.trust(path)
 	// This path has served clients while it failed probes, so another failed probe would prove nothing.
 	if trust == unreachable {

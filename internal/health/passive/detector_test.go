@@ -45,8 +45,6 @@ type farm struct {
 	drops    bool
 	stopped  bool
 	probed   int
-	// suspected has the arguments of Config.Suspect.
-	suspected []netip.Addr
 	// stall delays the next survey.
 	stall time.Duration
 	// admitted, unless it is nil, has the time of each server's latest handshake.
@@ -77,7 +75,6 @@ func runFarm(t *testing.T, servers []behavior, needVIP bool, test func(*farm)) {
 		f.Detector = New(Config{
 			Kernel: f, Probe: f.probe, ProbeVIP: f.probeVIP,
 			Drops:   func(time.Time) (drops bool) { f.locked(func() { drops = f.drops }); return drops },
-			Suspect: func(via netip.Addr) { f.locked(func() { f.suspected = append(f.suspected, via) }) },
 			Changed: func(netstate.DestinationKey, error) {}, Log: slog.New(slog.DiscardHandler),
 			Enabled: func() (enabled bool) { f.locked(func() { enabled = !f.disabled }); return enabled },
 			Report:  func(health.Probe) (report health.Report) { f.locked(func() { report = f.report }); return report },
@@ -195,20 +192,6 @@ func TestDeadHostIsEjectedUntilItAnswers(t *testing.T) {
 			f.after(1100 * time.Millisecond)
 		})
 	}
-}
-
-func TestWaitingPathIsReportedOnceASecond(t *testing.T) {
-	withHosts(t, make([]behavior, 2), func(f *farm) {
-		f.set(silent, 0)
-		for range 2 {
-			time.Sleep((slowInterval - busyInterval) / 2)
-			f.locked(func() {
-				if want := []netip.Addr{f.service[0].Path.Via}; !slices.Equal(f.suspected, want) {
-					f.t.Errorf("suspected %v, want %v", f.suspected, want)
-				}
-			})
-		}
-	})
 }
 
 func TestFullConntrackTableExcusesOnlyTimeouts(t *testing.T) {

@@ -66,9 +66,6 @@ type Prober struct {
 	// joined is notified when a peer has appeared.
 	joined   wakeup.Signal
 	connects func(ctx context.Context, to netip.AddrPort, pool string) error
-	// suspected holds the arguments of Suspect, which also notifies suspicion.
-	suspected wakeup.Set[netip.Addr]
-	suspicion wakeup.Signal
 
 	mu sync.Mutex
 	// inFlight holds the nodes that are being probed.
@@ -90,7 +87,6 @@ func New(env *state.Env, cfg Config) *Prober {
 		cfg:          cfg,
 		requested:    wakeup.NewSignal(),
 		joined:       wakeup.NewSignal(),
-		suspicion:    wakeup.NewSignal(),
 		connects:     cfg.Dial.connectToGossip,
 		inFlight:     map[string]bool{},
 		reportedAt:   map[int]time.Time{},
@@ -109,7 +105,6 @@ func (p *Prober) Run(ctx context.Context, network Network) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { p.watchReferences(ctx, network) })
-	wg.Go(func() { p.watchSuspected(ctx, network) })
 	for p.requested.Await(ctx) {
 		for _, node := range p.suspects() {
 			if p.begin(node) {

@@ -35,8 +35,6 @@ type reference struct {
 	isRouter bool
 	// answeredAt is zero if the host has never answered.
 	answeredAt time.Time
-	// missed means that the host has failed a probe for Prober.Suspect since then.
-	missed bool
 }
 
 // responsiveReferences returns the hosts that answered recently, except the given ones. Recency
@@ -66,7 +64,6 @@ func (p *Prober) recordAnswers(found neighbor.Result) {
 	for i, r := range p.references {
 		if len(found.Answers[r.addr]) > 0 {
 			p.references[i].answeredAt = time.Now()
-			p.references[i].missed = false
 		}
 	}
 }

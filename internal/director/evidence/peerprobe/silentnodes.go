@@ -8,10 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
-	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
@@ -22,8 +20,6 @@ const (
 	silenceTTL = 3 * time.Second
 	// returnInterval is how often the heartbeats of silent nodes are examined.
 	returnInterval = 100 * time.Millisecond
-	// suspectTimeout is how long a node has to answer a probe for Prober.Suspect.
-	suspectTimeout = 100 * time.Millisecond
 )
 
 // SilentNodes tracks the directors whose nodes have failed a probe, and have not been heard since. Their
@@ -110,57 +106,4 @@ func (p *Prober) hasAnswered(host netip.Addr) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.ContainsFunc(p.references, func(r reference) bool { return r.addr == host && !r.answeredAt.IsZero() })
-}
-
-// Suspect requests a probe of a host whose connections wait for their handshakes, if it is a director. The heartbeats
-// of a standby are too rare to show its death as soon. It never blocks.
-func (p *Prober) Suspect(host netip.Addr) {
-	p.suspected.Add(host)
-	p.suspicion.Notify()
-}
-
-// watchSuspected runs one round of probes at a time, so that clients cannot cause a flood of requests.
-func (p *Prober) watchSuspected(ctx context.Context, network Network) {
-	for p.suspicion.Await(ctx) {
-		hosts := p.suspected.Take()
-		isSuspected := func(addr netip.Addr) bool { _, found := hosts[addr]; return found }
-		var round sync.WaitGroup
-		for _, peer := range p.env.Peers().List {
-			if !peer.OtherRack && slices.ContainsFunc(peer.Addresses(), isSuspected) {
-				round.Go(func() { p.probeSuspected(ctx, network, peer) })
-			}
-		}
-		round.Wait()
-	}
-}
-
-// probeSuspected asks the node's kernel, which answers ARP and NDP however busy its servers are. Confirm repeats its
-// requests, so a lost packet fails no probe.
-func (p *Prober) probeSuspected(ctx context.Context, network Network, peer peers.Peer) {
-	addresses := peer.Addresses()
-	references := p.responsiveReferences(addresses)
-	suspicion := neighbor.Suspicion{Suspect: addresses, References: references, Timeout: suspectTimeout}
-	found, err := network.Confirm(ctx, slices.Concat(addresses, references), suspicion)
-	if err != nil {
-		return // The probes of passive failure detection still run.
-	}
-	p.recordAnswers(found)
-	isSilent := countAnswered(found, addresses) == 0 && countAnswered(found, references) > 0
-	if isSilent && p.recordMiss(peer.Address) {
-		p.cfg.Silent.Add(peer.Node, p.env.Clock.FromBoot(found.Begun))
-	}
-}
-
-// recordMiss reports whether a host had answered in time until now. A host behind a slow link fails every probe,
-// which says nothing about its health.
-func (p *Prober) recordMiss(host netip.Addr) (isFirst bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for i, r := range p.references {
-		if r.addr == host {
-			p.references[i].missed = true
-			return !r.answeredAt.IsZero() && !r.missed
-		}
-	}
-	return false
 }

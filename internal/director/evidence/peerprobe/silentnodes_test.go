@@ -100,36 +100,6 @@ func TestProbesOfTheElectionEject(t *testing.T) {
 	})
 }
 
-func TestWaitingHandshakesEjectADeadStandby(t *testing.T) {
-	for name, tc := range map[string]struct {
-		answers answers
-		want    []string
-	}{
-		"a dead node":                 {answers{gateway: {otherMAC}}, []string{"lb-3"}},
-		"clients abandon a handshake": {answers{gateway: {otherMAC}, addrOf3: {macOf3}}, nil},
-		"this node is isolated":       {nil, nil},
-	} {
-		runEjector(t, name, func(e *ejector) {
-			e.setAnswers(tc.answers)
-			e.Suspect(addrOf3)
-			e.wantAfter(wakeup.Debounce, tc.want...)
-		})
-	}
-	runEjector(t, "a link stays slow", func(e *ejector) {
-		e.setAnswers(answers{gateway: {otherMAC}})
-		e.Suspect(addrOf3)
-		e.wantAfter(2 * silenceTTL)
-		e.Suspect(addrOf3)
-		e.wantAfter(wakeup.Debounce)
-
-		e.setAnswers(answers{gateway: {otherMAC}, addrOf3: {macOf3}})
-		statetest.Advance(maxReferenceInterval)
-		e.setAnswers(answers{gateway: {otherMAC}})
-		e.Suspect(addrOf3)
-		e.wantAfter(wakeup.Debounce, "lb-3")
-	})
-}
-
 func TestHeartbeatEndsSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture()
