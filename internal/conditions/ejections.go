@@ -6,6 +6,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
@@ -14,6 +15,15 @@ const ejectedPrefix = "ejected: new connections and a probe failed: "
 
 // EjectedReason returns the reason of a real server that passive failure detection has ejected.
 func EjectedReason(cause string) string { return ejectedPrefix + cause }
+
+// reasonOfEjection omits the prefix for a silent node, whose servers may have had no connections. Such a node
+// affects every VirtualServer at once, and RealServersDown reports it, so it causes no second event.
+func reasonOfEjection(e ejection.Ejection) string {
+	if e.OfNode {
+		return e.Cause
+	}
+	return EjectedReason(e.Cause)
+}
 
 func isEjected(server v1alpha1.RealServerStatus) bool {
 	return strings.HasPrefix(server.Reason, ejectedPrefix)

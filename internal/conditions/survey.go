@@ -186,7 +186,7 @@ func inspect(in Outcome, address Address, key netstate.DestinationKey, listed pl
 	}
 	if e, ejected := address.Ejected[key]; ejected && found.health != health.Down {
 		found.health = health.Down
-		found.detail = observation{reason: EjectedReason(e.Cause), since: e.Since}
+		found.detail = observation{reason: reasonOfEjection(e), since: e.Since}
 	}
 	if broken := address.Broken[key].failure(); broken.isSet() && found.weight > 0 {
 		found.broken = broken
