@@ -40,11 +40,11 @@ func addDroppedFlows(t *nft.Table) {
 		passed.Add(f.Rule("has left conntrack", flow.DeleteFrom(dropped.Name)))
 	}
 	t.Chains = append(t.Chains, bfd, tunnels, sample, passed)
-	t.Prepend(lostOutChain, nft.NewRule("tunnels", nft.Not(nft.IsTCPOrUDP()), passedChain.Jump()))
-	for _, chain := range []nft.ChainSpec{lostInChain, lostOutChain} {
-		t.Prepend(chain, forBFD(passedChain.Jump())...)
-		t.Prepend(chain, nft.NewRule("untracked", nft.IsUntracked(), nft.Accept()))
-	}
+	bfdLeaves := nft.NewRule("BFD", isBFD(), passedChain.Jump())
+	t.AddChain(inetTable(), notTCPOutChain, bfdLeaves, nft.NewRule("tunnels", nft.Not(nft.IsTCPOrUDP()), passedChain.Jump()))
+	untracked := nft.NewRule("untracked", nft.IsUntracked(), nft.Accept())
+	t.Prepend(lostInChain, untracked, bfdLeaves)
+	t.Prepend(lostOutChain, untracked, nft.NewRule("BFD and tunnels", nft.Not(nft.IsTCP()), notTCPOutChain.Jump()))
 }
 
 // watchBFD returns the rules for BFD packets that are about to enter conntrack.
@@ -52,15 +52,13 @@ func watchBFD(s Settings, matches ...nft.Expr) []nft.Rule {
 	if !s.tracksLocalClients() {
 		return nil
 	}
-	return forBFD(nft.All(nft.All(matches...), nft.Not(nft.IsUntracked()), bfdChain.Jump()))
+	return []nft.Rule{nft.NewRule("BFD", isBFD(), nft.All(matches...), nft.Not(nft.IsUntracked()), bfdChain.Jump())}
 }
 
-// forBFD covers the ports of RFC 5881 and RFC 5883.
-func forBFD(then nft.Expr) []nft.Rule {
-	return []nft.Rule{
-		nft.NewRule("BFD", nft.IsUDP(), nft.DPort.Is(3784), then),
-		nft.NewRule("multihop BFD", nft.IsUDP(), nft.DPort.Is(4784), then),
-	}
+// isBFD matches the two ports of RFC 5881 and RFC 5883 in one rule, because all of the node's other traffic evaluates it.
+func isBFD() nft.Expr {
+	const singleHop, multihop = 3784, 4784
+	return nft.All(nft.IsUDP(), nft.DPort.Between(singleHop, multihop), nft.Not(nft.DPort.Between(singleHop+1, multihop-1)))
 }
 
 func flowSet(f nft.Family, name string, timeout time.Duration) *nftables.Set {

@@ -57,15 +57,18 @@ func addUntrackedProbes(t *nft.Table) {
 func addUntrackedTunnels(t *nft.Table) {
 	tunneled := tunneledChain.In(podsTable())
 	for _, f := range nft.Families {
-		tunneled.Add(nft.NewRule("a VIP inside, IPv"+f.Version, f.EncapsulatesVIP(), nft.NoTrack()))
-		t.Append(trackChain, nft.NewRule("tunnels, IPv"+f.Version,
-			nft.Not(nft.IsTCPOrUDP()), f.Match(), f.Saddr().In(droppedSet(f).Name), tunneledChain.Goto()))
+		tunneled.Add(f.Rule("conntrack has dropped no probe", f.Saddr().NotIn(droppedSet(f).Name), nft.Accept()))
 	}
+	for _, f := range nft.Families {
+		tunneled.Add(nft.NewRule("a VIP inside, IPv"+f.Version, f.EncapsulatesVIP(), nft.NoTrack()))
+	}
+	t.Append(trackChain, nft.NewRule("tunnels", nft.Not(nft.IsTCPOrUDP()), tunneledChain.Goto()))
 	t.Chains = append(t.Chains, tunneled)
 }
 
-// addExemptions untracks health ports.
+// addExemptions untracks health ports. It first accepts the packets that neither its rules nor those of addUntrackedProbes match.
 func addExemptions(t *nft.Table, health []netip.AddrPort) {
-	t.Append(trackOutChain, nft.NewRule("forwarded by IPVS", nft.IsUntracked(), nft.Accept()))
+	other := nft.All(nft.OIF.IsNot(nft.LoopbackIndex), nft.IsTCPOrUDP(), nft.SPort.IsNot(netstate.DeliveryProbePort))
+	t.Append(trackOutChain, nft.NewRule("forwarded by IPVS", nft.IsUntracked(), nft.Accept()), nft.NewRule("other traffic", other, nft.Accept()))
 	t.Append(trackOutChain, nft.UntrackLoopback(health)...)
 }
