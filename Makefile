@@ -407,6 +407,11 @@ bench-cluster: ## Measure all programs among SIZES=30,300,1000 simulated nodes, 
 	  { echo "All hosts share this machine's neighbor table. Run: sysctl -w net.ipv4.neigh.default.gc_thresh3=16384"; exit 2; }
 	@$(NATIVE) -run TestBenchCluster $(NATIVE_BENCH) $(if $(SIZES),-sizes $(SIZES))
 
+.PHONY: bench-burst
+bench-burst: ## Time 500 new Services among SIZES=30,300 simulated nodes beside MetalLB's controller, without emulation. BASELINE=COMMIT prints a comparison instead.
+	@$(CHECKOUT_BASELINE)
+	@$(NATIVE) -run TestBenchBurst $(NATIVE_BENCH) $(BASELINE_FLAG) $(if $(SIZES),-burst-sizes $(SIZES))
+
 .PHONY: bench-rest
 bench-rest: ## Measure idle directors beside keepalived, and health checks, without emulation. BASELINE=COMMIT prints a comparison instead.
 	@$(CHECKOUT_BASELINE)

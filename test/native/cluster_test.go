@@ -52,6 +52,12 @@ func newCluster(t *testing.T) *cluster {
 // reports each program's peak memory since its start.
 func (c *cluster) start(t *testing.T, size int) (peaks func() map[*process]float64) {
 	t.Helper()
+	c.grow(t, size)
+	return c.startPrograms(t)
+}
+
+func (c *cluster) grow(t *testing.T, size int) {
+	t.Helper()
 	c.size = size
 	rigtest.Must(t, c.simulated.Grow(t.Context(), size))
 	// Flannel's host-gw and Calico add a route through each node.
@@ -62,6 +68,11 @@ func (c *cluster) start(t *testing.T, size int) (peaks func() map[*process]float
 	for _, node := range append([]*rigtest.Node{c.worker}, c.Directors...) {
 		rigtest.Must(t, network.Batch(t.Context(), "ip", routes, "-n", node.Name))
 	}
+}
+
+// startPrograms is start for a cluster that has its size.
+func (c *cluster) startPrograms(t *testing.T) (peaks func() map[*process]float64) {
+	t.Helper()
 	c.active = processOf("", c.Directors[0], c.Directors[0].Director)
 	c.standby = processOf("", c.Directors[1], c.Directors[1].Director)
 	c.agent = processOf("agent", c.worker, c.worker.Agent)

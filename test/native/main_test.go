@@ -53,6 +53,9 @@ func files(ctx context.Context) (map[string]string, error) {
 	if err == nil {
 		_, err = machine.Run(ctx, tools.Root, "go", "test", "-c", "-vet=off", "-tags=kernel", inMemory, "-o", all[contractProgram], "./internal/kernel/kerneltest")
 	}
+	if err == nil && rigtest.SelectsLong("TestBenchBurst") {
+		err = addMetalLB(ctx, tools, all)
+	}
 	if err != nil || !rigtest.All() {
 		return all, err
 	}
@@ -104,6 +107,7 @@ func (v version) column(t *testing.T) string {
 func (v version) install(node *rigtest.Node) {
 	node.Director.Program = v.file("director")
 	node.Agent.Program = v.file("realserver")
+	node.Manager.Program = v.file("manager")
 }
 
 // versions returns those that a benchmark compares, the baseline first.
@@ -124,7 +128,7 @@ func addVersions(ctx context.Context, tools *toolchain.Toolchain, dir string, al
 			return err
 		}
 	}
-	for _, command := range []string{"director", "realserver"} {
+	for _, command := range []string{"director", "realserver", "manager"} {
 		if *baseline != "" && err == nil {
 			all[string(earlier)+command], err = rig.BuildNative(ctx, tools, *baseline, "./cmd/"+command)
 		}
