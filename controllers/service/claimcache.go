@@ -19,10 +19,14 @@ type claimCache struct {
 	mu      sync.Mutex
 	objects map[netip.Addr]*v1alpha1.AddressClaim
 	claims  map[netip.Addr]ipam.Claim
+	// held indexes claims by holder.
+	held map[types.NamespacedName][]netip.Addr
 }
 
 func newClaimCache() *claimCache {
-	return &claimCache{objects: map[netip.Addr]*v1alpha1.AddressClaim{}, claims: map[netip.Addr]ipam.Claim{}}
+	return &claimCache{
+		objects: map[netip.Addr]*v1alpha1.AddressClaim{}, claims: map[netip.Addr]ipam.Claim{}, held: map[types.NamespacedName][]netip.Addr{},
+	}
 }
 
 // set records a version of an AddressClaim, or its deletion. It ignores an older version than the
@@ -40,12 +44,21 @@ func (c *claimCache) set(object *v1alpha1.AddressClaim, exists bool) {
 			return
 		}
 	}
+	for _, holder := range c.claims[addr].Holders {
+		c.held[holder.Service] = slices.DeleteFunc(c.held[holder.Service], func(other netip.Addr) bool { return other == addr })
+		if len(c.held[holder.Service]) == 0 {
+			delete(c.held, holder.Service)
+		}
+	}
 	if !exists {
 		delete(c.objects, addr)
 		delete(c.claims, addr)
 		return
 	}
 	c.objects[addr], c.claims[addr] = object, claimOf(object)
+	for _, holder := range c.claims[addr].Holders {
+		c.held[holder.Service] = append(c.held[holder.Service], addr)
+	}
 }
 
 // decision is a step with the AddressClaim that it was based on, or nil if there was none. The
@@ -61,7 +74,7 @@ type decision struct {
 func (c *claimCache) next(allocator ipam.Allocator, state ipam.State, plan ipam.Plan) (decision, []ipam.Problem) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	allocator.Claims = c.claims
+	allocator.Claims, allocator.Held = c.claims, c.held
 	step, problems := allocator.Next(state, plan)
 	return decision{step, c.objects[step.Addr]}, problems
 }
@@ -86,7 +99,7 @@ func (c *claimCache) free(allocator ipam.Allocator, source ipam.Source) (free in
 func (c *claimCache) portCount(request *ipam.Service) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return ipam.Allocator{Claims: c.claims}.PortCount(request)
+	return ipam.Allocator{Claims: c.claims, Held: c.held}.PortCount(request)
 }
 
 // soleHolders returns the Services with a sharing key that have an address to themselves.
@@ -100,7 +113,7 @@ func (c *claimCache) soleHolders(key string) []types.NamespacedName {
 func (c *claimCache) heldBy(name types.NamespacedName) []netip.Addr {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return ipam.Allocator{Claims: c.claims}.HeldBy(name)
+	return ipam.Allocator{Held: c.held}.HeldBy(name)
 }
 
 // holders returns all Services that have an address.

@@ -14,6 +14,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -58,8 +59,8 @@ type Controller struct {
 	claims   *claimCache
 	planner  *planner
 	occupied occupiedSet
-	// Only the controller's single worker uses the following fields.
-	//
+	// mu lets one worker run at a time. It guards the planner and the following fields. See concurrently.
+	mu sync.Mutex
 	// warned holds, for each Service, the hashes of the problems that events have reported.
 	warned       map[types.NamespacedName][]uint64
 	statuses     map[types.NamespacedName]*statusRecord
@@ -82,6 +83,8 @@ const (
 
 // Reconcile performs the pending steps of one Service.
 func (c *Controller) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if request == replanRequest {
 		return reconcile.Result{}, c.planner.refresh(ctx, c.allocator)
 	}
@@ -94,6 +97,14 @@ func (c *Controller) Reconcile(ctx context.Context, request reconcile.Request) (
 	return result, err
 }
 
+// concurrently lets other workers run during a request that writes only a Service or its VirtualServer. It must not
+// be used for an AddressClaim: the next decision has to know the result, or two Services could choose one address.
+func (c *Controller) concurrently(request func() error) error {
+	c.mu.Unlock()
+	defer c.mu.Lock()
+	return request()
+}
+
 func (c *Controller) reconcile(ctx context.Context, name types.NamespacedName) (reconcile.Result, error) {
 	view, err := c.read(ctx, c.Client, name, client.MatchingFields{serviceIndex: name.Name})
 	if err == nil && view.service != nil && isStub(view.service) && len(c.claims.heldBy(name)) > 0 {
@@ -103,13 +114,14 @@ func (c *Controller) reconcile(ctx context.Context, name types.NamespacedName) (
 		return reconcile.Result{}, err
 	}
 	c.avoidReserved(view)
-	allocator, err := c.allocator(ctx)
-	if err != nil {
-		return reconcile.Result{}, err
-	}
 	// Each step is one write, chosen from the stored state alone. A manager that dies between two steps therefore
 	// leaves nothing that the next one cannot finish.
 	for range maxSteps {
+		// Another worker may have planned with newer ranges during the last write.
+		allocator, err := c.allocator(ctx)
+		if err != nil {
+			return reconcile.Result{}, err
+		}
 		step, problems, err := c.planner.next(ctx, allocator, view.state(c))
 		if err != nil {
 			return reconcile.Result{}, err
@@ -126,7 +138,7 @@ func (c *Controller) reconcile(ctx context.Context, name types.NamespacedName) (
 		if step.Action == ipam.Nothing {
 			return c.finish(ctx, allocator, view, problems)
 		}
-		err = c.perform(ctx, view, step)
+		err = c.perform(ctx, allocator, view, step, problems)
 		if blocked, ok := errors.AsType[blockedError](err); ok {
 			return reconcile.Result{RequeueAfter: blockedRetryInterval}, c.report(ctx, allocator, view, append(problems, blocked.Problem))
 		}
@@ -139,6 +151,10 @@ func (c *Controller) reconcile(ctx context.Context, name types.NamespacedName) (
 
 // finish reports on a Service that has no step left.
 func (c *Controller) finish(ctx context.Context, allocator ipam.Allocator, view *serviceView, problems []ipam.Problem) (reconcile.Result, error) {
+	if wait := view.announcementDue(c.Now()); wait > 0 && len(problems) == 0 {
+		c.warn(view, nil)
+		return reconcile.Result{RequeueAfter: wait}, nil
+	}
 	if err := c.report(ctx, allocator, view, problems); err != nil || view.service == nil {
 		return reconcile.Result{}, err
 	}

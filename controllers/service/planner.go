@@ -29,7 +29,7 @@ const (
 var replanRequest = reconcile.Request{}
 
 // planner keeps the plan for all waiting Services. An event causes one new plan, and wakes only the
-// Services whose outcome has changed. Only invalidate may be called outside the controller's one worker.
+// Services whose outcome has changed. Only invalidate may be called without Controller.mu.
 type planner struct {
 	reader client.Reader
 	claims *claimCache

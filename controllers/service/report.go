@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -16,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 )
@@ -62,6 +64,25 @@ func (c *Controller) reportMoves(view *serviceView, step ipam.Step) {
 }
 
 var problemSeed = maphash.MakeSeed()
+
+// announcementTime is how long a new Service goes without a condition while directors check its address. They
+// normally announce it by then, so that one write has both the address and the condition.
+const announcementTime = 5 * time.Second
+
+// announcementDue returns how much is left of announcementTime, or 0 if the Service has something else to report.
+func (view *serviceView) announcementDue(now time.Time) time.Duration {
+	if view.balancing == nil || balancing.Declares(view.service) || len(view.service.Status.Conditions)+len(view.published()) > 0 {
+		return 0
+	}
+	var left time.Duration
+	for _, vs := range view.servers {
+		// The age is negative if the API server's clock is ahead.
+		if age := now.Sub(vs.CreationTimestamp.Time); age >= 0 {
+			left = max(left, announcementTime-age)
+		}
+	}
+	return left
+}
 
 // report publishes the problems of a Service in its condition and in events.
 func (c *Controller) report(ctx context.Context, allocator ipam.Allocator, view *serviceView, problems []ipam.Problem) error {
@@ -145,7 +166,8 @@ func (view *serviceView) announced() []netip.Addr {
 
 // writeStatus writes the status of a Service, unless the Service has changed since it was read.
 func (c *Controller) writeStatus(ctx context.Context, view *serviceView, changed *corev1.Service) error {
-	if err := c.Client.Status().Patch(ctx, changed, client.MergeFromWithOptions(view.service, client.MergeFromWithOptimisticLock{})); err != nil {
+	patch := client.MergeFromWithOptions(view.service, client.MergeFromWithOptimisticLock{})
+	if err := c.concurrently(func() error { return c.Client.Status().Patch(ctx, changed, patch) }); err != nil {
 		return fmt.Errorf("writing the status of Service %s: %w", view.name, err)
 	}
 	view.service = changed

@@ -37,8 +37,7 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 	}
 	err := builder.ControllerManagedBy(mgr).
 		Named("service").
-		// Two concurrent reconciles would choose the same address.
-		WithOptions(controller.Options{MaxConcurrentReconciles: 1, NewQueue: c.planner.newQueue}).
+		WithOptions(controller.Options{MaxConcurrentReconciles: workers, NewQueue: c.planner.newQueue}).
 		Watches(&corev1.Service{}, onEvents(c.serviceChanged)).
 		Watches(&corev1.Namespace{}, onEvents(c.namespaceChanged)).
 		Watches(&v1alpha1.VirtualServer{}, onEvents(c.serverChanged)).
@@ -62,6 +61,9 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 	}
 	return nil
 }
+
+// workers is the number of writes that can be in flight. Addresses are still taken one at a time, so more would only wait.
+const workers = 4
 
 // fieldManager owns the manager's writes in managed fields.
 const fieldManager = "lvs-manager"

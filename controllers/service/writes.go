@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -19,20 +20,20 @@ import (
 
 // perform makes the one write of a step. The API server rejects it if the object has changed since
 // it was read.
-func (c *Controller) perform(ctx context.Context, view *serviceView, step decision) error {
+func (c *Controller) perform(ctx context.Context, allocator ipam.Allocator, view *serviceView, step decision, problems []ipam.Problem) error {
 	switch step.Action {
 	case ipam.Take, ipam.Release:
 		return c.writeClaim(ctx, view, step)
 	case ipam.Record:
 		return c.record(ctx, view, step.Addresses)
 	case ipam.ApplyServer:
-		err := c.applyServer(ctx, view, step)
+		err := c.concurrently(func() error { return c.applyServer(ctx, view, step) })
 		if apierrors.IsInvalid(err) || apierrors.IsForbidden(err) { // For example by a quota, or by an older CRD.
 			return blockedError{ipam.Problem{Reason: v1alpha1.ReasonInvalid, Message: err.Error()}}
 		}
 		return err
 	case ipam.Publish:
-		if err := c.publish(ctx, view, step.Addresses, step.Kept); err != nil {
+		if err := c.publish(ctx, allocator, view, step.Step, problems); err != nil {
 			return err
 		}
 		c.reportMoves(view, step.Step)
@@ -104,7 +105,8 @@ func formatList(addrs []netip.Addr) string {
 func (c *Controller) record(ctx context.Context, view *serviceView, addrs []netip.Addr) error {
 	changed := view.service.DeepCopy()
 	metav1.SetMetaDataAnnotation(&changed.ObjectMeta, v1alpha1.AnnotationAssignedAddresses, formatList(addrs))
-	if err := c.Client.Patch(ctx, changed, client.MergeFromWithOptions(view.service, client.MergeFromWithOptimisticLock{})); err != nil {
+	patch := client.MergeFromWithOptions(view.service, client.MergeFromWithOptimisticLock{})
+	if err := c.concurrently(func() error { return c.Client.Patch(ctx, changed, patch) }); err != nil {
 		return fmt.Errorf("annotating Service %s with its addresses: %w", view.name, err)
 	}
 	view.service = changed
@@ -112,20 +114,26 @@ func (c *Controller) record(ctx context.Context, view *serviceView, addrs []neti
 	return nil
 }
 
-// publish writes the addresses into the Service's status, and leaves the entries of kept there.
-func (c *Controller) publish(ctx context.Context, view *serviceView, addrs, kept []netip.Addr) error {
+// publish writes the step's addresses into the Service's status, and leaves its kept entries there. The first
+// addresses come with their condition.
+func (c *Controller) publish(ctx context.Context, allocator ipam.Allocator, view *serviceView, step ipam.Step, problems []ipam.Problem) error {
 	if err := c.checkOverwrites(ctx, view); err != nil {
 		return err
 	}
 	changed := view.service.DeepCopy()
 	changed.Status.LoadBalancer.Ingress = nil
-	for _, addr := range addrs {
+	for _, addr := range step.Addresses {
 		changed.Status.LoadBalancer.Ingress = append(changed.Status.LoadBalancer.Ingress, corev1.LoadBalancerIngress{
 			IP: addr.String(), IPMode: new(view.ipMode(addr)),
 		})
 	}
-	changed.Status.LoadBalancer.Ingress = append(changed.Status.LoadBalancer.Ingress, c.keptEntries(view, kept)...)
+	changed.Status.LoadBalancer.Ingress = append(changed.Status.LoadBalancer.Ingress, c.keptEntries(view, step.Kept)...)
 	before, found := view.published(), view.service.Status.LoadBalancer
+	if len(before) == 0 && len(step.Addresses) > 0 {
+		after := *view
+		after.service = changed
+		meta.SetStatusCondition(&changed.Status.Conditions, c.condition(allocator, &after, problems))
+	}
 	if err := c.writeStatus(ctx, view, changed); err != nil {
 		return err
 	}
@@ -134,7 +142,7 @@ func (c *Controller) publish(ctx context.Context, view *serviceView, addrs, kept
 	if read := optionsOf(view.service, c.EnabledDialects).honored(); len(read) > 0 {
 		source = ", as requested by " + strings.Join(read, ", ")
 	}
-	for _, addr := range addrs {
+	for _, addr := range step.Addresses {
 		if vs := view.servers[addr]; vs != nil && !slices.Contains(before, addr) {
 			c.Events.Eventf(view.service, vs, corev1.EventTypeNormal, v1alpha1.ReasonAnnounced, "GiveAddress", "%s is announced by director %s%s", addr, announcingDirector(vs, addr), source)
 		}

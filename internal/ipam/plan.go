@@ -88,11 +88,11 @@ func (a Allocator) Plan(services []*Service) Plan {
 		requests[s.Service] = s
 	}
 	a.Request = func(name types.NamespacedName) *Service { return requests[name] }
-	a.held = map[types.NamespacedName][]netip.Addr{}
+	a.Held = map[types.NamespacedName][]netip.Addr{}
 	reserved := map[types.NamespacedName][]netip.Addr{}
 	for addr, claim := range a.Claims {
 		for _, h := range claim.Holders {
-			a.held[h.Service] = append(a.held[h.Service], addr)
+			a.Held[h.Service] = append(a.Held[h.Service], addr)
 		}
 		for _, f := range claim.HeldFor {
 			reserved[f.Service] = append(reserved[f.Service], addr)
@@ -119,7 +119,7 @@ func (a Allocator) needsOf(services []*Service, reserved map[types.NamespacedNam
 	stays := map[slot]netip.Addr{}
 	for _, s := range services {
 		for _, family := range s.Families {
-			has := ofFamily(a.held[s.Service], family)
+			has := ofFamily(a.Held[s.Service], family)
 			if addr := a.fitting(s, family, sortedUnique(has)); addr.IsValid() {
 				stays[slot{s.Service, family}] = addr
 			} else if !s.Frozen {

@@ -66,6 +66,8 @@ type User struct {
 // Allocator holds the inputs of allocation. Its methods do not modify them.
 type Allocator struct {
 	Claims map[netip.Addr]Claim
+	// Held indexes Claims by holder. If it is nil, each lookup reads all Claims.
+	Held map[types.NamespacedName][]netip.Addr
 	// Sources are in order of preference.
 	Sources []Source
 	// Reserved describes an address that no Service may have, such as a node's. It returns "" for all others.
@@ -86,16 +88,14 @@ type Allocator struct {
 	FollowRanges bool
 	Now          time.Time
 
-	// held indexes Claims by holder while a plan is computed.
-	held map[types.NamespacedName][]netip.Addr
 	// external holds the result of externalAddresses while a plan is computed.
 	external map[netip.Addr]bool
 }
 
 // HeldBy returns the addresses of a Service, sorted.
 func (a Allocator) HeldBy(name types.NamespacedName) []netip.Addr {
-	if a.held != nil {
-		return sortedUnique(a.held[name])
+	if a.Held != nil {
+		return sortedUnique(a.Held[name])
 	}
 	var held []netip.Addr
 	for addr, claim := range a.Claims {

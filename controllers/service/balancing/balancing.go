@@ -25,7 +25,7 @@ const recheckInterval = 30 * time.Minute
 
 // Tracker remembers the results of writes, so that an unchanged Service causes no request. The manager's cache
 // lacks health checks, so they cannot be compared. After a restart, each VirtualServer is evaluated once.
-// A Tracker and its Declarations are not safe for concurrent use.
+// A Tracker is not safe for concurrent use, but the Declarations of different Services are independent.
 type Tracker struct {
 	Client client.Client
 	Events events.EventRecorder

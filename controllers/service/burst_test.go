@@ -1,0 +1,105 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+)
+
+// beforeWrites makes the controller call a function before each creation and each patch. New objects get their creation time.
+func (s *fixture) beforeWrites(call func(object client.Object, subresource string)) {
+	s.controller.Client = interceptor.NewClient(s.api, interceptor.Funcs{
+		Create: func(ctx context.Context, api client.WithWatch, object client.Object, options ...client.CreateOption) error {
+			call(object, "")
+			object.SetCreationTimestamp(metav1.NewTime(s.now))
+			return api.Create(ctx, object, options...)
+		},
+		Patch: func(ctx context.Context, api client.WithWatch, object client.Object, patch client.Patch, options ...client.PatchOption) error {
+			call(object, "")
+			return api.Patch(ctx, object, patch, options...)
+		},
+		SubResourcePatch: func(
+			ctx context.Context, api client.Client, name string, object client.Object, patch client.Patch, options ...client.SubResourcePatchOption,
+		) error {
+			call(object, name)
+			return api.SubResource(name).Patch(ctx, object, patch, options...)
+		},
+	})
+	s.controller.initState()
+}
+
+func TestNewServiceTakesOneStatusWrite(t *testing.T) {
+	s := newFixture(t, "192.0.2.10")
+	writes := 0
+	s.beforeWrites(func(_ client.Object, subresource string) {
+		if subresource == "status" {
+			writes++
+		}
+	})
+	s.create(web("web"))
+	s.settle("web")
+	s.want("web", "192.0.2.10")
+	s.wantCondition("web", metav1.ConditionTrue, v1alpha1.ReasonAnnounced)
+	if writes != 1 {
+		t.Errorf("the status was written %d times, want once", writes)
+	}
+}
+
+func TestLateAnnouncementIsReported(t *testing.T) {
+	s := newFixture(t, "192.0.2.10")
+	s.paused = true
+	s.beforeWrites(func(client.Object, string) {})
+	s.create(web("web"))
+	result, err := s.controller.Reconcile(t.Context(), reconcile.Request{NamespacedName: keyOf("web")})
+	if err != nil || result.RequeueAfter <= 0 || result.RequeueAfter > 5*time.Second {
+		t.Fatalf("Reconcile() = %+v, %v, want another call within 5s", result, err)
+	}
+	s.now = s.now.Add(result.RequeueAfter)
+	s.settle("web")
+	s.want("web")
+	s.wantCondition("web", metav1.ConditionFalse, v1alpha1.ReasonNotAnnounced)
+}
+
+// The Service fast is reconciled while each write for the Service slow is in flight, except for that of its AddressClaim.
+func TestOnlyClaimsAreWrittenOneAtATime(t *testing.T) {
+	s := newFixture(t, "192.0.2.10-192.0.2.11")
+	reconcileOne := func(name string) error {
+		_, err := s.controller.Reconcile(t.Context(), reconcile.Request{NamespacedName: keyOf(name)})
+		return err
+	}
+	nested := false
+	s.beforeWrites(func(object client.Object, subresource string) {
+		othersRun := s.controller.mu.TryLock()
+		if othersRun {
+			s.controller.mu.Unlock()
+		}
+		if _, isClaim := object.(*v1alpha1.AddressClaim); othersRun == isClaim {
+			t.Fatalf("other workers run during a write of %T %s: %t", object, subresource, othersRun)
+		}
+		if othersRun && !nested {
+			nested = true
+			s.controller.planner.invalidate()
+			if err := reconcileOne("fast"); err != nil {
+				t.Error(err)
+			}
+			nested = false
+		}
+	})
+	s.create(web("slow"), web("fast", func(service *corev1.Service) { service.CreationTimestamp = metav1.NewTime(s.now) }))
+	first := reconcileOne("slow")
+	s.announce()
+	if err := errors.Join(first, reconcileOne("slow")); err != nil {
+		t.Fatal(err)
+	}
+	s.want("slow", "192.0.2.10")
+	s.want("fast", "192.0.2.11")
+}
