@@ -103,3 +103,38 @@ func TestOnlyClaimsAreWrittenOneAtATime(t *testing.T) {
 	s.want("slow", "192.0.2.10")
 	s.want("fast", "192.0.2.11")
 }
+
+// The plan has 192.0.2.11 for the Service second when the Service late arrives.
+func TestNewServiceRenewsThePlanOnlyForItsOwnRequest(t *testing.T) {
+	for name, tc := range map[string]struct {
+		requested, wantSecond, wantLate string
+		wantOutdated                    bool
+	}{
+		"any address":       {"", "192.0.2.11", "192.0.2.12", false},
+		"a planned address": {"192.0.2.11", "192.0.2.12", "192.0.2.11", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newFixture(t, "192.0.2.10-192.0.2.12")
+			s.create(web("first"), web("second"))
+			s.settle("first")
+			s.controller.planner.invalidate()
+			if _, err := s.controller.Reconcile(t.Context(), replanRequest); err != nil {
+				t.Fatal(err)
+			}
+			late := web("late", func(service *corev1.Service) { service.Spec.LoadBalancerIP = tc.requested })
+			s.create(late)
+			s.controller.serviceChanged(nil, late)
+			if got := s.controller.planner.outdated.Load(); got != tc.wantOutdated {
+				t.Errorf("the plan is outdated: %t, want %t", got, tc.wantOutdated)
+			}
+			for _, name := range []string{"second", "late"} {
+				if _, err := s.controller.Reconcile(t.Context(), reconcile.Request{NamespacedName: keyOf(name)}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			s.settle("second", "late")
+			s.want("second", tc.wantSecond)
+			s.want("late", tc.wantLate)
+		})
+	}
+}

@@ -32,6 +32,10 @@ func (c *Controller) serviceChanged(before, after *corev1.Service) []types.Names
 		return c.planner.parse(service)
 	}
 	oldRequest, newRequest := request(before), request(after)
+	// The plan stays valid for the Services that came earlier. It lacks this one, whose own turn therefore renews it.
+	if before == nil && newRequest != nil && takesAnyAddress(newRequest) && len(externalIPs(after))+len(c.claims.heldBy(name)) == 0 {
+		return names
+	}
 	if oldRequest != nil && newRequest != nil && maps.Equal(before.Labels, after.Labels) {
 		if len(c.claims.heldBy(name)) > 0 { // The manager's own writes must not each cause a new plan.
 			oldRequest.Previous = newRequest.Previous
@@ -49,6 +53,11 @@ func (c *Controller) serviceChanged(before, after *corev1.Service) []types.Names
 		names = append(names, c.claims.soleHolders(oldRequest.Share)...)
 	}
 	return names
+}
+
+// takesAnyAddress reports whether a request has no claim to an address that a plan may have given to another Service.
+func takesAnyAddress(request *ipam.Service) bool {
+	return len(request.Requested)+len(request.Previous)+len(request.Current) == 0 && request.Range == "" && request.Share == ""
 }
 
 func (c *Controller) namespaceChanged(before, after *corev1.Namespace) []types.NamespacedName {
