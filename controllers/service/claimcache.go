@@ -68,6 +68,9 @@ type decision struct {
 	ipam.Step
 
 	claim *v1alpha1.AddressClaim
+	// allocator and problems determine the condition that a Publish may include.
+	allocator ipam.Allocator
+	problems  []ipam.Problem
 }
 
 // next returns the next step of a Service, based on the cached claims.
@@ -76,7 +79,7 @@ func (c *claimCache) next(allocator ipam.Allocator, state ipam.State, plan ipam.
 	defer c.mu.Unlock()
 	allocator.Claims, allocator.Held = c.claims, c.held
 	step, problems := allocator.Next(state, plan)
-	return decision{step, c.objects[step.Addr]}, problems
+	return decision{Step: step, claim: c.objects[step.Addr]}, problems
 }
 
 // plan plans the requests of all Services, based on the cached claims.

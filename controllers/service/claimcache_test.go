@@ -27,7 +27,7 @@ func TestConcurrentClaimFailsTheWrite(t *testing.T) {
 	}
 	s.create(web("fast"))
 	s.settle("fast")
-	if err := s.controller.perform(t.Context(), allocator, view, step, nil); err == nil {
+	if err := s.controller.perform(t.Context(), view, step); err == nil {
 		t.Errorf("%s was allocated twice", step.Addr)
 	}
 	s.settle("slow")

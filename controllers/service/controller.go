@@ -138,7 +138,8 @@ func (c *Controller) reconcile(ctx context.Context, name types.NamespacedName) (
 		if step.Action == ipam.Nothing {
 			return c.finish(ctx, allocator, view, problems)
 		}
-		err = c.perform(ctx, allocator, view, step, problems)
+		step.allocator, step.problems = allocator, problems
+		err = c.perform(ctx, view, step)
 		if blocked, ok := errors.AsType[blockedError](err); ok {
 			return reconcile.Result{RequeueAfter: blockedRetryInterval}, c.report(ctx, allocator, view, append(problems, blocked.Problem))
 		}

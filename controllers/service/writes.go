@@ -20,7 +20,7 @@ import (
 
 // perform makes the one write of a step. The API server rejects it if the object has changed since
 // it was read.
-func (c *Controller) perform(ctx context.Context, allocator ipam.Allocator, view *serviceView, step decision, problems []ipam.Problem) error {
+func (c *Controller) perform(ctx context.Context, view *serviceView, step decision) error {
 	switch step.Action {
 	case ipam.Take, ipam.Release:
 		return c.writeClaim(ctx, view, step)
@@ -33,7 +33,7 @@ func (c *Controller) perform(ctx context.Context, allocator ipam.Allocator, view
 		}
 		return err
 	case ipam.Publish:
-		if err := c.publish(ctx, allocator, view, step.Step, problems); err != nil {
+		if err := c.publish(ctx, view, step); err != nil {
 			return err
 		}
 		c.reportMoves(view, step.Step)
@@ -116,7 +116,7 @@ func (c *Controller) record(ctx context.Context, view *serviceView, addrs []neti
 
 // publish writes the step's addresses into the Service's status, and leaves its kept entries there. The first
 // addresses come with their condition.
-func (c *Controller) publish(ctx context.Context, allocator ipam.Allocator, view *serviceView, step ipam.Step, problems []ipam.Problem) error {
+func (c *Controller) publish(ctx context.Context, view *serviceView, step decision) error {
 	if err := c.checkOverwrites(ctx, view); err != nil {
 		return err
 	}
@@ -132,7 +132,7 @@ func (c *Controller) publish(ctx context.Context, allocator ipam.Allocator, view
 	if len(before) == 0 && len(step.Addresses) > 0 {
 		after := *view
 		after.service = changed
-		meta.SetStatusCondition(&changed.Status.Conditions, c.condition(allocator, &after, problems))
+		meta.SetStatusCondition(&changed.Status.Conditions, c.condition(step.allocator, &after, step.problems))
 	}
 	if err := c.writeStatus(ctx, view, changed); err != nil {
 		return err
