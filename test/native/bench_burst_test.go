@@ -52,33 +52,37 @@ func TestBenchBurst(t *testing.T) {
 	rigtest.Long(t)
 	b := burstBench{cluster: newCluster(t), table: newTable(fmt.Sprint(burstServices, " new Services"))}
 	defer b.table.publish(t, "burst", "bench-burst")
-	for text := range strings.SplitSeq(*burstSizes, ",") {
+	texts := strings.Split(*burstSizes, ",")
+	for i, text := range texts {
 		size, err := strconv.Atoi(text)
 		rigtest.Must(t, err)
 		b.grow(t, size)
 		for _, v := range versions() {
 			b.operator(t, v)
+			if v != current || i < len(texts)-1 {
+				b.awaitVIPs(t, b.size) // This takes over a minute. The next directors would not check an address that remains.
+			}
+			b.stop(t)
 		}
 		b.metalLB(t)
 	}
 }
 
+// operator measures one version, and leaves its directors and its agent running.
 func (b *burstBench) operator(t *testing.T, v version) {
 	for _, node := range append([]*rigtest.Node{b.worker}, b.Directors...) {
 		v.install(node)
 	}
 	b.startPrograms(t)
 	b.awaitVIPs(t, b.size)
+	time.Sleep(restWarmUp)
 	b.burst(t, v.column(t), map[string]*process{"manager or controller": b.manager, "active director": b.active})
 	b.awaitVIPs(t, b.size+burstServices)
 	if b.Holder(t, 0) != b.activeNode {
 		t.Error("the Lease has moved")
 	}
-	// A manager would reserve the addresses, and directors would not check those that they still have.
-	b.manager.daemon.Kill(t)
+	b.manager.daemon.Kill(t) // It would reserve the addresses of the deleted Services.
 	b.deleteBurst(t)
-	b.awaitVIPs(t, b.size)
-	b.stop(t)
 }
 
 func (b *burstBench) metalLB(t *testing.T) {
