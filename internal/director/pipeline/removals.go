@@ -3,6 +3,7 @@ package pipeline
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -23,7 +24,9 @@ type removals struct {
 
 	mu      sync.Mutex
 	pending map[netstate.Key]struct{}
-	guard   removal.Guard
+	// late holds the requests that came after the list of a confirmation began, and is nil at other times.
+	late  map[netstate.Key]struct{}
+	guard removal.Guard
 	// generation counts the calls of reset. A list from an earlier generation confirms nothing.
 	generation int
 }
@@ -41,6 +44,9 @@ func (r *removals) request(key netstate.Key) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.pending[key] = struct{}{}
+	if r.late != nil {
+		r.late[key] = struct{}{}
+	}
 	r.requested.Notify()
 }
 
@@ -48,6 +54,7 @@ func (r *removals) cancel(key netstate.Key) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.pending, key)
+	delete(r.late, key)
 }
 
 // reset cancels all requests and any pending confirmation. The next removal needs its own
@@ -56,6 +63,7 @@ func (r *removals) reset() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	clear(r.pending)
+	clear(r.late)
 	r.guard = removal.Guard{Strict: true}
 	r.generation++
 }
@@ -70,6 +78,7 @@ func (r *removals) run(ctx context.Context) {
 		}
 		if r.await(ctx) {
 			r.flush()
+			r.repeatLate()
 		}
 	}
 }
@@ -103,6 +112,9 @@ func (r *removals) onlyPending(keys []netstate.Key) []netstate.Key {
 // confirm cancels the removal of VIPs that the API server still lists, and reports whether it
 // responded within the same generation.
 func (r *removals) confirm(ctx context.Context, generation int) bool {
+	r.mu.Lock()
+	r.late = map[netstate.Key]struct{}{}
+	r.mu.Unlock()
 	desired, err := r.listDesired(ctx)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -121,6 +133,15 @@ func (r *removals) confirm(ctx context.Context, generation int) bool {
 	}
 	r.guard.Confirmed()
 	return true
+}
+
+// repeatLate starts the next batch with the late requests. The list may be older than their deletions, and the
+// planner does not repeat a request that the list has canceled.
+func (r *removals) repeatLate() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.Copy(r.pending, r.late) // Each of these requests has notified requested.
+	r.late = nil
 }
 
 // flush withdraws the pending VIPs. It discards requests for VIPs that were never programmed, such

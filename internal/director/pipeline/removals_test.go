@@ -283,3 +283,20 @@ func TestOneIncompleteListRemovesNothing(t *testing.T) {
 		})
 	})
 }
+
+func TestDeletionDuringConfirmationIsNotLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		keys := vips(10)
+		g := newFixture(t, keys)
+		list := g.listDesired
+		g.listDesired = func(ctx context.Context) (map[netstate.Key]struct{}, error) {
+			defer g.delete(keys[8])
+			return list(ctx)
+		}
+		g.delete(keys[:8]...)
+		time.Sleep(time.Minute)
+		if diff := cmp.Diff(keys[:9], g.removed(), addr); diff != "" {
+			t.Errorf("withdrawn VIPs (-want +got):\n%s", diff)
+		}
+	})
+}
