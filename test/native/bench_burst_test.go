@@ -153,11 +153,12 @@ func (b *burstBench) createBurst(t *testing.T) {
 }
 
 func (b *burstBench) deleteBurst(t *testing.T) {
+	rigtest.Must(t, b.API.DeleteAllOf(t.Context(), &v1alpha1.VirtualServer{}, client.InNamespace(burstNamespace)))
 	var writes errgroup.Group
 	writes.SetLimit(8)
-	for _, kind := range []client.Object{&corev1.Service{}, &v1alpha1.VirtualServer{}} {
-		writes.Go(func() error { return b.API.DeleteAllOf(t.Context(), kind, client.InNamespace(burstNamespace)) })
-	}
+	writes.Go(func() error {
+		return b.API.DeleteAllOf(t.Context(), &corev1.Service{}, client.InNamespace(burstNamespace))
+	})
 	var claims v1alpha1.AddressClaimList
 	rigtest.Must(t, b.API.List(t.Context(), &claims))
 	for _, claim := range claims.Items {
