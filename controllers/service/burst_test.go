@@ -69,6 +69,37 @@ func TestLateAnnouncementIsReported(t *testing.T) {
 	s.wantCondition("web", metav1.ConditionFalse, v1alpha1.ReasonNotAnnounced)
 }
 
+// Each address that another host has is replaced before its announcement is due.
+func TestServiceThatSkipsAnAddressIsReported(t *testing.T) {
+	s := newFixture(t, "192.0.2.10-192.0.2.11")
+	s.paused = true
+	s.beforeWrites(func(client.Object, string) {})
+	s.create(web("web"))
+	s.settle("web")
+	s.now = s.now.Add(3 * time.Second)
+	s.controller.occupiedChanged(nil, &v1alpha1.Director{Status: v1alpha1.DirectorStatus{OccupiedAddresses: []string{"192.0.2.10"}}})
+	s.settle("web")
+	s.now = s.now.Add(3 * time.Second)
+	s.settle("web")
+	s.wantCondition("web", metav1.ConditionFalse, v1alpha1.ReasonNotAnnounced)
+}
+
+// Package servicestatus passes the directors' reason on only to a Service that has the condition.
+func TestRejectedServerIsReportedAtOnce(t *testing.T) {
+	s := newFixture(t, "192.0.2.10")
+	s.paused = true
+	s.beforeWrites(func(client.Object, string) {})
+	s.create(web("web"))
+	s.settle("web")
+	vs := &s.servers()[0]
+	vs.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionAccepted, Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonInvalid}}
+	if err := s.api.Status().Update(t.Context(), vs); err != nil {
+		t.Fatal(err)
+	}
+	s.settle("web")
+	s.wantCondition("web", metav1.ConditionFalse, v1alpha1.ReasonNotAnnounced)
+}
+
 // The Service fast is reconciled while each write for the Service slow is in flight, except for that of its AddressClaim.
 func TestOnlyClaimsAreWrittenOneAtATime(t *testing.T) {
 	s := newFixture(t, "192.0.2.10-192.0.2.11")

@@ -74,8 +74,15 @@ func (view *serviceView) announcementDue(now time.Time) time.Duration {
 	if view.balancing == nil || balancing.Declares(view.service) || len(view.service.Status.Conditions)+len(view.published()) > 0 {
 		return 0
 	}
+	// A live read precedes the release of an address. The time must not start again with each address that the Service tries.
+	if view.live {
+		return 0
+	}
 	var left time.Duration
 	for _, vs := range view.servers {
+		if meta.IsStatusConditionFalse(vs.Status.Conditions, v1alpha1.ConditionAccepted) {
+			return 0
+		}
 		// The age is negative if the API server's clock is ahead.
 		if age := now.Sub(vs.CreationTimestamp.Time); age >= 0 {
 			left = max(left, announcementTime-age)
