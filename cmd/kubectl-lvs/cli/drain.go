@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -70,7 +72,7 @@ func (s *session) setState(ctx context.Context, arg string, o *drainOptions) err
 	if err != nil {
 		return err
 	}
-	view := s.overviewOf(ctx, state)
+	view := s.overviewOf(ctx, state, nil)
 	if ports := subject.LastServerOf(view); o.drained && !o.force && len(ports) > 0 {
 		return fmt.Errorf("draining %s would leave %s without a real server; use --force to drain it anyway", arg, strings.Join(ports, ", "))
 	}
@@ -87,18 +89,31 @@ func (s *session) setState(ctx context.Context, arg string, o *drainOptions) err
 	return s.awaitState(ctx, subject, o)
 }
 
-func (s *session) overviewOf(ctx context.Context, state *cluster.State) *overview.Overview {
-	ports, gaps := s.client.Ports(ctx, state, state.Reporters(state.VirtualServers...), netip.Addr{})
-	return overview.Build(state, ports, gaps, time.Now())
+// overviewOf reads the directors, which know the state of every server. Agents add only the connections of their
+// own pods, so it reads just those that count for a subject, which may be nil.
+func (s *session) overviewOf(ctx context.Context, state *cluster.State, counted *drain.Subject) *overview.Overview {
+	directors := slices.DeleteFunc(state.Reporters(state.VirtualServers...), func(r cluster.Reporter) bool { return r.Component != cluster.Director })
+	ports, gaps := s.client.Ports(ctx, state, directors, netip.Addr{})
+	view := overview.Build(state, ports, gaps, time.Now())
+	if counted == nil {
+		return view
+	}
+	fromAgents, more := s.client.Ports(ctx, state, counted.Agents(view), netip.Addr{})
+	maps.Copy(ports, fromAgents)
+	return overview.Build(state, ports, append(gaps, more...), view.Time)
 }
 
 func (s *session) awaitState(ctx context.Context, subject *drain.Subject, o *drainOptions) error {
+	var counted *drain.Subject
+	if o.drained {
+		counted = subject
+	}
 	for deadline, shown := time.Now().Add(o.timeout), ""; ; {
 		state, err := s.client.State(ctx, s.scope())
 		if err != nil {
 			return err
 		}
-		view := s.overviewOf(ctx, state)
+		view := s.overviewOf(ctx, state, counted)
 		if o.drained && !state.SeesPods {
 			s.warn(view.Gaps)
 			return errors.New("the drain has started, but its connections cannot be counted without live data")

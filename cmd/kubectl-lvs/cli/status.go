@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/diagnose"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
@@ -38,7 +39,12 @@ A standby also counts the connections that it has received by connection sync.`,
 }
 
 // overview reads the ports in the scope, or those that the optional argument selects.
-func (s *session) overview(ctx context.Context, args ...string) (_ *overview.Overview, err error) {
+func (s *session) overview(ctx context.Context, args ...string) (*overview.Overview, error) {
+	return s.overviewWithout(ctx, func(cluster.Reporter) bool { return false }, args)
+}
+
+// overviewWithout is like overview, but sends no request to the reporters to skip.
+func (s *session) overviewWithout(ctx context.Context, skip func(cluster.Reporter) bool, args []string) (_ *overview.Overview, err error) {
 	var q diagnose.Query
 	if len(args) > 0 {
 		if q, err = diagnose.ParseQuery(args[0], s.namespace); err != nil {
@@ -51,8 +57,9 @@ func (s *session) overview(ctx context.Context, args ...string) (_ *overview.Ove
 	}
 	state.VirtualServers = slices.DeleteFunc(state.VirtualServers, func(vs v1alpha1.VirtualServer) bool { return !q.Selects(&vs) })
 	now := time.Now()
-	ports, gaps := s.client.Ports(ctx, state, state.Reporters(state.VirtualServers...), q.Target.VIP)
+	ports, times, gaps := s.client.TimedPorts(ctx, state, slices.DeleteFunc(state.Reporters(state.VirtualServers...), skip), q.Target.VIP)
 	o := overview.Build(state, ports, gaps, now)
+	o.Responses = times
 	other := func(p overview.Port) bool { return !q.Covers(&p.Port) }
 	for i := range o.Directors {
 		o.Directors[i].Ports = slices.DeleteFunc(o.Directors[i].Ports, other)

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/cli-runtime/pkg/printers"
 
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
@@ -47,17 +48,21 @@ With the flow cache, the column CACHED has its share of the packets.`,
 
 func (s *session) top(ctx context.Context, args []string, watch bool) error {
 	for earlier := (*overview.Overview)(nil); ; {
-		o, err := s.overview(ctx, args...)
+		// A single table needs two readings, but waits for an unresponsive reporter only once.
+		isLast := earlier != nil && !watch
+		o, err := s.overviewWithout(ctx, func(r cluster.Reporter) bool { return isLast && earlier.Responses[r].IsZero() }, args)
 		if err != nil {
 			return err
+		}
+		if isLast {
+			o.Gaps = cluster.MergeGaps(o.Gaps, earlier.Gaps...)
 		}
 		if earlier == nil && len(o.Gaps) > 0 && !slices.ContainsFunc(o.Ports, func(p overview.Port) bool { return p.Live }) {
 			s.warn(o.Gaps)
 			return errors.New("no active director provides traffic figures")
 		}
-		// With a gap, a second reading would wait for the same unresponsive director again.
 		o.AddRates(earlier)
-		if earlier != nil || !o.NeedsEarlier() || len(o.Gaps) > 0 {
+		if earlier != nil || !o.NeedsEarlier() || watch && len(o.Gaps) > 0 {
 			if err := s.print(o, func() { printTop(s.stdout, o, watch); s.warnAbout(o) }); err != nil || !watch {
 				return err
 			}

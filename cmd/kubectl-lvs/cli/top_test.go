@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
@@ -13,7 +14,8 @@ import (
 func TestCachedColumn(t *testing.T) {
 	at := func(seconds int64, packets uint64, cached *telemetry.Volume) *overview.Overview {
 		pod := telemetry.Server{Via: netip.MustParseAddr("192.0.2.31"), Traffic: &telemetry.Traffic{Received: telemetry.Volume{Packets: packets}, Cached: cached}}
-		return &overview.Overview{Time: time.Unix(seconds, 0), Ports: []overview.Port{{Servers: []overview.Server{{Server: pod}}}}}
+		responses := map[cluster.Reporter]time.Time{{Component: cluster.Agent}: time.Unix(seconds, 0)}
+		return &overview.Overview{Responses: responses, Ports: []overview.Port{{Servers: []overview.Server{{Server: pod}}}}}
 	}
 	for name, tc := range map[string]struct {
 		before, after *telemetry.Volume

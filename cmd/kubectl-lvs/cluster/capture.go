@@ -13,7 +13,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
@@ -21,7 +20,7 @@ import (
 // captureTimeout applies to the start of a capture, and again to its result.
 const captureTimeout = 10 * time.Second
 
-var errCaptureTimeout = fmt.Errorf("did not respond within %s", captureTimeout)
+var errCaptureTimeout = fmt.Errorf("%w within %s", errNoResponse, captureTimeout)
 
 // Trace has all reporters capture packets while the function during runs. It passes the number of those that do.
 func (c *Client) Trace(
@@ -47,18 +46,16 @@ func (c *Client) Trace(
 	}
 	wg.Wait()
 	traces = map[Reporter]*telemetry.Trace{}
+	failures := map[Reporter]error{}
 	for i, reporter := range from {
 		switch err := captures[i].err; {
 		case err == nil:
 			traces[reporter] = &captures[i].trace
-		case !s.SeesPods: // State.Gaps has the reason.
-		case apierrors.IsForbidden(err):
-			gaps = append(gaps, "no live data: "+Gap(err, "create pods/portforward in namespace "+c.Operator))
-		default:
-			gaps = append(gaps, fmt.Sprintf("%s %v", reporter, err))
+		case s.SeesPods: // Otherwise State.Gaps has the reason.
+			failures[reporter] = err
 		}
 	}
-	return traces, MergeGaps(gaps)
+	return traces, c.gapsOf(failures)
 }
 
 // capture is one request for telemetry.TracePath. Its errors are phrased to follow the reporter's name.
@@ -100,7 +97,7 @@ func (c *capture) start(ctx context.Context, tunnel http.RoundTripper, pod *core
 	case errors.Is(err, errCaptureTimeout):
 		return errCaptureTimeout
 	case err != nil:
-		return fmt.Errorf("did not respond: %w", err)
+		return fmt.Errorf("%w: %w", errNoResponse, err)
 	case c.response.StatusCode == http.StatusOK:
 		return nil
 	}

@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
@@ -26,6 +26,9 @@ const (
 	// probeTimeout exceeds the reporter's own limit.
 	probeTimeout     = 10 * time.Second
 	maxResponseBytes = 256 << 20
+	// maxConcurrentRequests limits the load on the API server. A lower limit would prolong a command when many
+	// nodes are dead, because each of them occupies a slot until its timeout.
+	maxConcurrentRequests = 64
 )
 
 // Reporter is the director or the agent on a node.
@@ -51,8 +54,14 @@ func (p Ports) Find(from Reporter, target telemetry.Target) *telemetry.Port {
 	return nil
 }
 
-// Ports requests the ports of a VIP, or of all VIPs for the zero Addr, from all reporters at once.
+// Ports requests the ports of a VIP, or of all VIPs for the zero Addr.
 func (c *Client) Ports(ctx context.Context, s *State, from []Reporter, vip netip.Addr) (_ Ports, gaps []string) {
+	ports, _, gaps := c.TimedPorts(ctx, s, from, vip)
+	return ports, gaps
+}
+
+// TimedPorts is Ports with the time of each response, which rates need because the responses can be seconds apart.
+func (c *Client) TimedPorts(ctx context.Context, s *State, from []Reporter, vip netip.Addr) (_ Ports, _ map[Reporter]time.Time, gaps []string) {
 	query := url.Values{}
 	if vip.IsValid() {
 		query.Set("vip", vip.String())
@@ -62,23 +71,26 @@ func (c *Client) Ports(ctx context.Context, s *State, from []Reporter, vip netip
 
 // Capacities requests the capacity of directors.
 func (c *Client) Capacities(ctx context.Context, s *State, from []Reporter) (_ map[Reporter]telemetry.Capacity, gaps []string) {
-	return requestAll[telemetry.Capacity](ctx, c, s, from, request{http.MethodGet, telemetry.CapacityPath, nil, portsTimeout})
+	capacities, _, gaps := requestAll[telemetry.Capacity](ctx, c, s, from, request{http.MethodGet, telemetry.CapacityPath, nil, portsTimeout})
+	return capacities, gaps
 }
 
-// Probe has all reporters probe a target at once.
+// Probe has reporters probe a target.
 func (c *Client) Probe(
 	ctx context.Context, s *State, from []Reporter, target telemetry.Target, senders telemetry.Senders,
 ) (_ map[Reporter]telemetry.Probe, gaps []string) {
 	query := senders.Query()
 	query.Set("target", target.String())
 	probe := request{http.MethodPost, telemetry.ProbePath, query, probeTimeout}
-	return requestAll[telemetry.Probe](ctx, c, s, from, probe)
+	probes, _, gaps := requestAll[telemetry.Probe](ctx, c, s, from, probe)
+	return probes, gaps
 }
 
 // TestEgress has agents test the connections from a VIP.
 func (c *Client) TestEgress(ctx context.Context, s *State, from []Reporter, vip netip.Addr) (map[Reporter]telemetry.Egress, []string) {
 	test := request{http.MethodPost, telemetry.EgressPath, url.Values{"vip": {vip.String()}}, probeTimeout}
-	return requestAll[telemetry.Egress](ctx, c, s, from, test)
+	results, _, gaps := requestAll[telemetry.Egress](ctx, c, s, from, test)
+	return results, gaps
 }
 
 type request struct {
@@ -87,37 +99,41 @@ type request struct {
 	timeout      time.Duration
 }
 
-func requestAll[T any](ctx context.Context, c *Client, s *State, from []Reporter, r request) (results map[Reporter]T, gaps []string) {
+// requestAll sends a request to the reporters in their order. Each timeout starts when its request does.
+func requestAll[T any](
+	ctx context.Context, c *Client, s *State, from []Reporter, r request,
+) (results map[Reporter]T, times map[Reporter]time.Time, gaps []string) {
 	if !s.SeesPods {
-		return nil, nil // State.Gaps has the reason.
+		return nil, nil, nil // State.Gaps has the reason.
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.timeout)
-	defer cancel()
 	var (
-		mu sync.Mutex
-		wg sync.WaitGroup
+		mu    sync.Mutex
+		group errgroup.Group
 	)
-	results = map[Reporter]T{}
+	group.SetLimit(maxConcurrentRequests)
+	results, times = map[Reporter]T{}, map[Reporter]time.Time{}
+	failures := map[Reporter]error{}
 	for _, reporter := range from {
-		wg.Go(func() {
+		group.Go(func() error {
+			ctx, cancel := context.WithTimeout(ctx, r.timeout)
+			defer cancel()
 			var result T
 			err := c.send(ctx, s.Pod(reporter.Component, reporter.Node), r, &result)
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
 			case err == nil:
-				results[reporter] = result
-			case apierrors.IsForbidden(err):
-				gaps = append(gaps, "no live data: "+Gap(err, "create pods/portforward in namespace "+c.Operator))
+				results[reporter], times[reporter] = result, time.Now()
 			case errors.Is(err, context.DeadlineExceeded):
-				gaps = append(gaps, fmt.Sprintf("%s did not respond within %s", reporter, r.timeout))
+				failures[reporter] = fmt.Errorf("%w within %s", errNoResponse, r.timeout)
 			default:
-				gaps = append(gaps, fmt.Sprintf("%s %v", reporter, err))
+				failures[reporter] = err
 			}
+			return nil
 		})
 	}
-	wg.Wait()
-	return results, MergeGaps(gaps)
+	_ = group.Wait() // Failures are gaps.
+	return results, times, c.gapsOf(failures)
 }
 
 // send decodes a pod's response into result. Its errors are phrased to follow the reporter's name.
@@ -132,13 +148,13 @@ func (c *Client) send(ctx context.Context, pod *corev1.Pod, r request, result an
 	}
 	response, err := c.tunnel.RoundTrip(request)
 	if err != nil {
-		return fmt.Errorf("did not respond: %w", err)
+		return fmt.Errorf("%w: %w", errNoResponse, err)
 	}
 	defer func() { _ = response.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
 	switch {
 	case err != nil:
-		return fmt.Errorf("did not respond: %w", err)
+		return fmt.Errorf("%w: %w", errNoResponse, err)
 	case response.StatusCode != http.StatusOK:
 		return fmt.Errorf("reports: %.300s", strings.TrimSpace(string(body)))
 	}

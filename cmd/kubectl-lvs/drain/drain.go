@@ -79,6 +79,19 @@ func (s *Subject) LastServerOf(o *overview.Overview) (ports []string) {
 	return ports
 }
 
+// Agents returns the agents that count the subject's connections.
+func (s *Subject) Agents(o *overview.Overview) (agents []cluster.Reporter) {
+	for i := range o.Ports {
+		for _, server := range o.Ports[i].Servers {
+			agent := cluster.Reporter{Component: cluster.Agent, Node: server.Node}
+			if server.Via.IsValid() && server.Node != "" && s.matches(&o.Ports[i], &server) && !slices.Contains(agents, agent) {
+				agents = append(agents, agent)
+			}
+		}
+	}
+	return agents
+}
+
 // Progress describes how far a drain, or else its end, has come. A drain is not done while any
 // count is unknown.
 func (s *Subject) Progress(o *overview.Overview, drained bool) (text string, done bool) {

@@ -7,12 +7,14 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 type serverKey struct {
 	target  telemetry.Target
 	address netip.AddrPort
+	node    string
 }
 
 // podTraffic yields the counters that agents have reported.
@@ -20,7 +22,7 @@ func (o *Overview) podTraffic() iter.Seq2[serverKey, *telemetry.Traffic] {
 	return func(yield func(serverKey, *telemetry.Traffic) bool) {
 		for i := range o.Ports {
 			for _, server := range o.Ports[i].Servers {
-				if server.Via.IsValid() && server.Traffic != nil && !yield(serverKey{o.Ports[i].Target, server.Address}, server.Traffic) {
+				if server.Via.IsValid() && server.Traffic != nil && !yield(serverKey{o.Ports[i].Target, server.Address, server.Node}, server.Traffic) {
 					return
 				}
 			}
@@ -39,13 +41,15 @@ func (o *Overview) NeedsEarlier() bool {
 // AddRates derives the rates of pods behind nodes from an earlier overview, which may be nil. A pod
 // that is new, or whose counters were reset, gets no rate.
 func (o *Overview) AddRates(earlier *Overview) {
-	if earlier == nil || !o.Time.After(earlier.Time) {
+	if earlier == nil {
 		return
 	}
-	seconds, before := o.Time.Sub(earlier.Time).Seconds(), maps.Collect(earlier.podTraffic())
+	before := maps.Collect(earlier.podTraffic())
 	for key, now := range o.podTraffic() {
-		then := before[key]
-		if then == nil || now.Connections < then.Connections || now.Received.Packets < then.Received.Packets || now.Received.Bytes < then.Received.Bytes {
+		agent := cluster.Reporter{Component: cluster.Agent, Node: key.node}
+		then, seconds := before[key], o.Responses[agent].Sub(earlier.Responses[agent]).Seconds()
+		if then == nil || seconds <= 0 ||
+			now.Connections < then.Connections || now.Received.Packets < then.Received.Packets || now.Received.Bytes < then.Received.Bytes {
 			continue
 		}
 		now.Rate = &telemetry.Rate{
