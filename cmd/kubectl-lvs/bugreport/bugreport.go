@@ -4,6 +4,7 @@ package bugreport
 
 import (
 	"archive/tar"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"errors"
@@ -32,14 +33,18 @@ import (
 const (
 	maxLogLines = 5000
 	// logTimeout keeps a dead node from delaying the report.
-	logTimeout            = 5 * time.Second
-	maxConcurrentRequests = 16
+	logTimeout = 5 * time.Second
+	// maxConcurrentLogs limits the logs in memory.
+	maxConcurrentLogs = 32
 )
 
-// Report is the content of an archive.
+// Report is the content of an archive, except for the logs, which Write copies from the cluster.
 type Report struct {
-	// Gaps lists the data that was unavailable.
+	// Gaps lists the data that was unavailable. It is complete after Write.
 	Gaps []string
+
+	client *cluster.Client
+	pods   []corev1.Pod
 
 	mu       sync.Mutex
 	files    map[string]string
@@ -55,26 +60,23 @@ func Collect(ctx context.Context, c *cluster.Client, namespace string) (*Report,
 	if state.AllNamespaces {
 		namespace = ""
 	}
-	r := &Report{Gaps: state.Gaps, files: map[string]string{}}
+	r := &Report{Gaps: state.Gaps, client: c, pods: state.Pods, files: map[string]string{}}
 	for name, items := range map[string]any{
 		"virtualservers": state.VirtualServers, "directors": state.Directors, "realservernodes": state.RealServerNodes, "pods": state.Pods,
 	} {
 		r.addYAML(name, items)
 	}
-	var group errgroup.Group
-	group.SetLimit(maxConcurrentRequests)
-	group.Go(func() error {
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		ports, gaps := c.Ports(ctx, state, state.Reporters(state.VirtualServers...), netip.Addr{})
+		c.Close() // The port forwards are not needed again, and the logs need their memory.
 		r.addYAML("status", overview.Build(state, ports, gaps, time.Now()), gaps...)
-		return nil
 	})
-	group.Go(func() error { r.addObjects(ctx, c, state, namespace); return nil })
-	for i := range state.Pods {
-		group.Go(func() error { r.addLogs(ctx, c, &state.Pods[i]); return nil })
-	}
+	wg.Go(func() { r.addObjects(ctx, c, state, namespace) })
 	server, err := c.ServerVersion(ctx)
 	r.add("version.txt", version.Line("kubectl-lvs")+"\nKubernetes "+server+"\n", cluster.Gap(err, "read the Kubernetes version"))
-	return r, errors.Join(group.Wait(), ctx.Err())
+	wg.Wait()
+	return r, ctx.Err()
 }
 
 func (r *Report) addObjects(ctx context.Context, c *cluster.Client, state *cluster.State, namespace string) {
@@ -108,21 +110,56 @@ func (r *Report) addObjects(ctx context.Context, c *cluster.Client, state *clust
 	}))
 }
 
-func (r *Report) addLogs(ctx context.Context, c *cluster.Client, pod *corev1.Pod) {
+// copyLogs passes the logs of all pods to write, one at a time. It describes all unavailable logs in one gap.
+func (r *Report) copyLogs(ctx context.Context, write func(name, text string) error) (gap string, _ error) {
+	var (
+		mu   sync.Mutex
+		gaps []string
+	)
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(maxConcurrentLogs)
+	for i := range r.pods {
+		group.Go(func() error {
+			pod := &r.pods[i]
+			logs, err := r.readLogs(ctx, pod)
+			mu.Lock()
+			defer mu.Unlock()
+			gaps = cluster.MergeGaps(gaps, cluster.Gap(err, fmt.Sprintf("get pods/log of %s on %s", pod.Name, pod.Spec.NodeName)))
+			for name, text := range logs {
+				if err := write(name, string(text)); err != nil {
+					return err
+				}
+			}
+			return ctx.Err()
+		})
+	}
+	if err := group.Wait(); err != nil || len(gaps) == 0 {
+		return "", err
+	}
+	if len(gaps) == 1 {
+		return gaps[0], nil
+	}
+	return fmt.Sprintf("%s (logs of %d pods are missing; see missing-logs.txt)", gaps[0], len(gaps)), write("missing-logs.txt", lines(gaps))
+}
+
+// readLogs returns a pod's logs by file name, also with an error.
+func (r *Report) readLogs(ctx context.Context, pod *corev1.Pod) (logs map[string][]byte, failure error) {
 	if len(pod.Spec.Containers) == 0 {
-		return
+		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, logTimeout)
 	defer cancel()
-	restarted := slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.RestartCount > 0 })
-	for suffix, previous := range map[string]bool{".log": false, ".previous.log": true} {
-		if previous && !restarted {
-			continue
-		}
+	logs = map[string][]byte{}
+	read := func(suffix string, previous bool) {
 		options := &corev1.PodLogOptions{Container: pod.Spec.Containers[0].Name, Previous: previous, TailLines: new(int64(maxLogLines))}
-		text, err := c.Core.Pods(pod.Namespace).GetLogs(pod.Name, options).DoRaw(ctx)
-		r.add("logs/"+pod.Name+suffix, string(text), cluster.Gap(err, fmt.Sprintf("get pods/log of %s on %s", pod.Name, pod.Spec.NodeName)))
+		text, err := r.client.Core.Pods(pod.Namespace).GetLogs(pod.Name, options).DoRaw(ctx)
+		logs["logs/"+pod.Name+suffix], failure = text, cmp.Or(failure, err)
 	}
+	read(".log", false)
+	if slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.RestartCount > 0 }) {
+		read(".previous.log", true)
+	}
+	return logs, failure
 }
 
 func (r *Report) add(name, text string, gaps ...string) {
@@ -138,19 +175,31 @@ func (r *Report) addYAML(name string, value any, gaps ...string) {
 	r.add(name+".yaml", text, append(gaps, cluster.Gap(err, "encode "+name))...)
 }
 
-// Write writes the report as a gzip-compressed tar archive.
-func (r *Report) Write(out io.Writer) error {
-	r.add("missing.txt", strings.Join(append(r.Gaps, ""), "\n"))
+// Write writes the report and the logs as a gzip-compressed tar archive. The logs are read only now, when all
+// credentials that they may quote are known, so that none has to stay in memory.
+func (r *Report) Write(ctx context.Context, out io.Writer) error {
 	compressed := gzip.NewWriter(out)
 	archive, quoted := tar.NewWriter(compressed), r.redactor.replacer()
-	for _, name := range slices.Sorted(maps.Keys(r.files)) {
-		text := quoted.Replace(r.files[name])
+	write := func(name, text string) error {
+		text = quoted.Replace(text)
 		if err := archive.WriteHeader(&tar.Header{Name: "lvs-bug-report/" + name, Mode: 0o600, Size: int64(len(text)), ModTime: time.Now()}); err != nil {
 			return err
 		}
-		if _, err := io.WriteString(archive, text); err != nil {
+		_, err := io.WriteString(archive, text)
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.files)) {
+		if err := write(name, r.files[name]); err != nil {
 			return err
 		}
+		delete(r.files, name)
 	}
-	return errors.Join(archive.Close(), compressed.Close())
+	gap, err := r.copyLogs(ctx, write)
+	if err != nil {
+		return err
+	}
+	r.Gaps = cluster.MergeGaps(r.Gaps, gap)
+	return errors.Join(write("missing.txt", lines(r.Gaps)), archive.Close(), compressed.Close())
 }
+
+func lines(texts []string) string { return strings.Join(append(texts, ""), "\n") }

@@ -1,6 +1,7 @@
 package bugreport
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"slices"
@@ -26,8 +27,62 @@ var secretFields = []string{
 // redactor removes credentials from objects, and remembers them because messages may quote them.
 type redactor struct{ secrets []string }
 
+// longLists are the fields that grow with the cluster. None of them is redacted as a whole.
+var longLists = []string{"items", "directors", "ports"}
+
 // marshal returns a value as YAML without credentials.
 func (r *redactor) marshal(value any) (string, error) {
+	data, err := json.Marshal(value)
+	if err != nil {
+		return "", err
+	}
+	return r.toYAML("", data)
+}
+
+// toYAML converts long lists one item at a time, because the YAML library needs about a hundred times the size of its input.
+func (r *redactor) toYAML(parent string, data json.RawMessage) (string, error) {
+	var items []json.RawMessage
+	if data[0] == '[' && json.Unmarshal(data, &items) == nil && len(items) > 0 {
+		return r.listToYAML(parent, items)
+	}
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(data, &fields) != nil {
+		return r.convert(parent, data)
+	}
+	var lists strings.Builder
+	for _, name := range longLists {
+		if list := fields[name]; bytes.HasPrefix(list, []byte("[{")) && len(fields) > 1 {
+			text, err := r.toYAML(name, list)
+			if err != nil {
+				return "", err
+			}
+			lists.WriteString(name + ":\n")
+			lists.WriteString(text)
+			delete(fields, name)
+		}
+	}
+	rest, err := r.convert(parent, fields)
+	return rest + lists.String(), err
+}
+
+func (r *redactor) listToYAML(parent string, items []json.RawMessage) (string, error) {
+	var list strings.Builder
+	for _, item := range items {
+		text, err := r.toYAML(parent, item)
+		if err != nil {
+			return "", err
+		}
+		indent := "- "
+		for line := range strings.Lines(text) {
+			list.WriteString(indent + line)
+			indent = "  "
+		}
+	}
+	return list.String(), nil
+}
+
+// convert returns a small value as YAML without credentials.
+func (r *redactor) convert(parent string, value any) (string, error) {
 	var tree any
 	data, err := json.Marshal(value)
 	if err == nil {
@@ -36,7 +91,7 @@ func (r *redactor) marshal(value any) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	r.walk("", tree)
+	r.walk(parent, tree)
 	data, err = yaml.Marshal(tree)
 	return string(data), err
 }

@@ -3,12 +3,16 @@ package bugreport
 import (
 	"bytes"
 	"compress/gzip"
+	"encoding/json"
+	"errors"
 	"io"
 	"log/slog"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
@@ -32,7 +36,7 @@ func TestArchiveHasNoCredentials(t *testing.T) {
 		v1alpha1.AddressClaimSpec{Holders: []v1alpha1.AddressHolder{{Share: "SECRET"}}},
 	})
 	var archive bytes.Buffer
-	if err := r.Write(&archive); err != nil {
+	if err := r.Write(t.Context(), &archive); err != nil {
 		t.Fatal(err)
 	}
 	plain, err := gzip.NewReader(&archive)
@@ -54,5 +58,19 @@ func TestEscapedCredentialsAreRemovedFromLogs(t *testing.T) {
 		if got := r.replacer().Replace(log.String()); strings.Contains(got, "SECRET") || !strings.Contains(got, "replied "+redacted) {
 			t.Errorf("got %s", got)
 		}
+	}
+}
+
+func TestLongListsKeepTheirContent(t *testing.T) {
+	const objects = `{"kind": "List", "empty": [], "items": [
+		{"name": "a", "text": "first\n\n  second\n\n", "ports": [{"port": 80, "servers": [[1, 2], []]}, {"ports": [{"port": 81}]}]},
+		{"directors": [], "items": null, "ports": [443]}, {}, null, "two\nlines"]}`
+	text, err := new(redactor).marshal(json.RawMessage(objects))
+	var got, want any
+	if err := errors.Join(err, yaml.Unmarshal([]byte(text), &got), json.Unmarshal([]byte(objects), &want)); err != nil {
+		t.Fatalf("%v:\n%s", err, text)
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("content (-want +got):\n%s", diff)
 	}
 }

@@ -32,7 +32,7 @@ still contains addresses and names.`,
 			if err != nil {
 				return err
 			}
-			if err := errors.Join(report.Write(file), file.Close()); err != nil {
+			if err := errors.Join(report.Write(ctx, file), file.Close()); err != nil {
 				return errors.Join(err, os.Remove(path))
 			}
 			return s.print(map[string]any{"file": path, "gaps": report.Gaps}, func() {
