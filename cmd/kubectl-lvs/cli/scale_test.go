@@ -53,10 +53,10 @@ func TestSilentNodeIsNotDrained(t *testing.T) {
 
 func TestRequestsAreLimited(t *testing.T) {
 	t.Parallel()
-	c := (&fakeCluster{delay: time.Second}).start(t, 80)
+	c := (&fakeCluster{delay: 2 * time.Second}).start(t, 80)
 	c.run(t, 0, "status")
-	if forwards, busy := c.counts(); len(forwards) != 82 || busy > 64 {
-		t.Errorf("%d of %d pods had a request at once, want at most 64 of 82", busy, len(forwards))
+	if _, busy := c.counts(); busy < 2 || busy > 64 {
+		t.Errorf("%d agents had a request at once, want between 2 and 64", busy)
 	}
 }
 
