@@ -92,7 +92,8 @@ func (s *session) setState(ctx context.Context, arg string, o *drainOptions) err
 // overviewOf reads the directors, which know the state of every server. Agents add only the connections of their
 // own pods, so it reads just those that count for a subject, which may be nil.
 func (s *session) overviewOf(ctx context.Context, state *cluster.State, counted *drain.Subject) *overview.Overview {
-	directors := slices.DeleteFunc(state.Reporters(state.VirtualServers...), func(r cluster.Reporter) bool { return r.Component != cluster.Director })
+	isAgent := func(r cluster.Reporter) bool { return r.Component == cluster.Agent }
+	directors := slices.DeleteFunc(state.Reporters(state.VirtualServers...), isAgent)
 	ports, gaps := s.client.Ports(ctx, state, directors, netip.Addr{})
 	view := overview.Build(state, ports, gaps, time.Now())
 	if counted == nil {

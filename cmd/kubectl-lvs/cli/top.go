@@ -62,7 +62,8 @@ func (s *session) top(ctx context.Context, args []string, watch bool) error {
 			return errors.New("no active director provides traffic figures")
 		}
 		o.AddRates(earlier)
-		if earlier != nil || !o.NeedsEarlier() || watch && len(o.Gaps) > 0 {
+		nextIsSlow := watch && len(o.Gaps) > 0
+		if earlier != nil || !o.NeedsEarlier() || nextIsSlow {
 			if err := s.print(o, func() { printTop(s.stdout, o, watch); s.warnAbout(o) }); err != nil || !watch {
 				return err
 			}

@@ -61,7 +61,9 @@ func (c *Client) Ports(ctx context.Context, s *State, from []Reporter, vip netip
 }
 
 // TimedPorts is Ports with the time of each response, which rates need because the responses can be seconds apart.
-func (c *Client) TimedPorts(ctx context.Context, s *State, from []Reporter, vip netip.Addr) (_ Ports, _ map[Reporter]time.Time, gaps []string) {
+func (c *Client) TimedPorts(
+	ctx context.Context, s *State, from []Reporter, vip netip.Addr,
+) (_ Ports, _ map[Reporter]time.Time, gaps []string) {
 	query := url.Values{}
 	if vip.IsValid() {
 		query.Set("vip", vip.String())

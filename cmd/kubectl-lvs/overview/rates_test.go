@@ -13,7 +13,8 @@ import (
 
 func TestAddRates(t *testing.T) {
 	at := func(seconds int64, count uint64) *Overview {
-		pod := telemetry.Server{Via: netip.MustParseAddr("192.0.2.31"), Traffic: &telemetry.Traffic{Connections: count, Received: telemetry.Volume{Packets: 5 * count}}}
+		pod := telemetry.Server{Via: netip.MustParseAddr("192.0.2.31")}
+		pod.Traffic = &telemetry.Traffic{Connections: count, Received: telemetry.Volume{Packets: 5 * count}}
 		// The readings start at the same time, so only the times of the responses give the right rate.
 		responses := map[cluster.Reporter]time.Time{{Component: cluster.Agent, Node: "worker"}: time.Unix(seconds, 0)}
 		return &Overview{Responses: responses, Ports: []Port{{Servers: []Server{{Server: pod, Node: "worker"}}}}}
