@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"syscall"
 
@@ -17,7 +18,13 @@ import (
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cli"
 )
 
+// gcPercent is low because each closed port forward leaves about 1 MiB of garbage, which would double the heap.
+const gcPercent = 25
+
 func main() {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(gcPercent)
+	}
 	args := os.Args[1:]
 	// kubectl completes a plugin's arguments by running kubectl_complete-NAME, which can be a link to it.
 	if strings.HasPrefix(filepath.Base(os.Args[0]), "kubectl_complete-") {

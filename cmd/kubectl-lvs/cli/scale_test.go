@@ -60,6 +60,20 @@ func TestRequestsAreLimited(t *testing.T) {
 	}
 }
 
+func TestOnlySmallClustersKeepAllSessions(t *testing.T) {
+	t.Parallel()
+	for nodes, wantReopened := range map[int]bool{8: false, 40: true} {
+		c := new(fakeCluster).start(t, nodes)
+		table, _ := c.run(t, 0, "top")
+		if forwards, _ := c.counts(); len(forwards) > nodes+2 != wantReopened {
+			t.Errorf("two readings of %d nodes and two directors opened %d port forwards", nodes, len(forwards))
+		}
+		if regexp.MustCompile(`pod-on-.* -\n`).MatchString(table) {
+			t.Errorf("a pod has no rate:\n%s", table)
+		}
+	}
+}
+
 // The dead nodes occupy all slots until their timeouts, so the last node responds only if it has a timeout of its own.
 func TestTopWithManySilentNodes(t *testing.T) {
 	t.Parallel()

@@ -40,7 +40,7 @@ With the flow cache, the column CACHED has its share of the packets.`,
 			return nil
 		}),
 	}
-	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "Refresh every 2 seconds until interrupted")
+	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "Refresh every 2 seconds, or less often in a large cluster, until interrupted")
 	s.addOutputFlag(cmd)
 	s.addAllNamespacesFlag(cmd)
 	return cmd
@@ -63,13 +63,15 @@ func (s *session) top(ctx context.Context, args []string, watch bool) error {
 		}
 		o.AddRates(earlier)
 		nextIsSlow := watch && len(o.Gaps) > 0
+		pause := refreshInterval
 		if earlier != nil || !o.NeedsEarlier() || nextIsSlow {
 			if err := s.print(o, func() { printTop(s.stdout, o, watch); s.warnAbout(o) }); err != nil || !watch {
 				return err
 			}
+			pause += cluster.ExtraPause(len(o.Responses))
 		}
 		earlier = o
-		if err := sleep(ctx, refreshInterval); err != nil {
+		if err := sleep(ctx, pause); err != nil {
 			return err
 		}
 	}

@@ -44,6 +44,8 @@ type Client struct {
 	Operator string
 	// tunnel sends a request for the host POD:PORT to that pod in the operator's namespace.
 	tunnel *http.Transport
+	// requests has an element for each running request of requestAll.
+	requests chan struct{}
 	// api sends the requests whose TLS state the typed clients would hide.
 	api *http.Client
 }
@@ -85,8 +87,11 @@ func Connect(config *rest.Config, operator string) (*Client, error) {
 		return nil, fmt.Errorf("creating the client: %w", err)
 	}
 	c.tunnel = &http.Transport{
-		DialContext: portForwarder{config, c.Core.RESTClient(), operator}.dial, MaxConnsPerHost: 4, IdleConnTimeout: time.Minute,
+		DialContext: portForwarder{config, c.Core.RESTClient(), operator}.dial,
+		// MaxConnsPerHost also counts the unfinished attempts to reach a pod.
+		MaxConnsPerHost: 4, MaxIdleConns: maxIdleSessions, IdleConnTimeout: time.Minute,
 	}
+	c.requests = make(chan struct{}, maxConcurrentRequests)
 	return c, nil
 }
 

@@ -14,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
@@ -26,10 +25,20 @@ const (
 	// probeTimeout exceeds the reporter's own limit.
 	probeTimeout     = 10 * time.Second
 	maxResponseBytes = 256 << 20
-	// maxConcurrentRequests limits the load on the API server. A lower limit would prolong a command when many
-	// nodes are dead, because each of them occupies a slot until its timeout.
+	// maxConcurrentRequests and maxIdleSessions limit a Client's memory, because each port-forward session keeps about
+	// 1 MiB of compression state. Fewer requests would prolong a command when many nodes are dead, because each of them
+	// occupies a slot until its timeout.
 	maxConcurrentRequests = 64
+	maxIdleSessions       = 32
+	// reopenPause keeps a command that polls from opening more than about 20 port forwards per second.
+	reopenPause = 50 * time.Millisecond
 )
+
+// ExtraPause returns how much longer a command must pause between two readings of a number of reporters. It is zero
+// if all their sessions stay open.
+func ExtraPause(reporters int) time.Duration {
+	return time.Duration(max(reporters-maxIdleSessions, 0)) * reopenPause
+}
 
 // Reporter is the director or the agent on a node.
 type Reporter struct{ Component, Node string }
@@ -109,14 +118,15 @@ func requestAll[T any](
 		return nil, nil, nil // State.Gaps has the reason.
 	}
 	var (
-		mu    sync.Mutex
-		group errgroup.Group
+		mu sync.Mutex
+		wg sync.WaitGroup
 	)
-	group.SetLimit(maxConcurrentRequests)
 	results, times = map[Reporter]T{}, map[Reporter]time.Time{}
 	failures := map[Reporter]error{}
 	for _, reporter := range from {
-		group.Go(func() error {
+		c.requests <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-c.requests }()
 			ctx, cancel := context.WithTimeout(ctx, r.timeout)
 			defer cancel()
 			var result T
@@ -131,10 +141,9 @@ func requestAll[T any](
 			default:
 				failures[reporter] = err
 			}
-			return nil
 		})
 	}
-	_ = group.Wait() // Failures are gaps.
+	wg.Wait()
 	return results, times, c.gapsOf(failures)
 }
 

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -16,6 +17,9 @@ import (
 	"k8s.io/streaming/pkg/httpstream"
 )
 
+// dialTimeout ends an attempt to reach a dead node, which http.Transport continues after its request has ended.
+const dialTimeout = 10 * time.Second
+
 // portForwarder connects to pods as kubectl port-forward does, but opens no local port, which
 // other users of the workstation could reach.
 type portForwarder struct {
@@ -24,14 +28,13 @@ type portForwarder struct {
 	namespace string
 }
 
-// dial connects to the address POD:PORT. The library takes no context, but http.Transport does not
-// wait for a dial after its request has ended.
-func (p portForwarder) dial(_ context.Context, _, address string) (net.Conn, error) {
+// dial connects to the address POD:PORT.
+func (p portForwarder) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	pod, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
 	}
-	session, err := p.upgrade(pod)
+	session, err := p.upgrade(ctx, pod)
 	if err != nil {
 		return nil, err
 	}
@@ -57,20 +60,36 @@ func (p portForwarder) dial(_ context.Context, _, address string) (net.Conn, err
 	return local, nil
 }
 
-// upgrade prefers WebSocket, because many proxies do not pass SPDY.
-func (p portForwarder) upgrade(pod string) (httpstream.Connection, error) {
+// withContext gives a context to the requests of the library's dialers, which take none.
+type withContext struct {
+	ctx  context.Context
+	next http.RoundTripper
+}
+
+func (w withContext) RoundTrip(request *http.Request) (*http.Response, error) {
+	return w.next.RoundTrip(request.WithContext(w.ctx))
+}
+
+// upgrade prefers WebSocket, because many proxies do not pass SPDY. Without WebSocket, the library ignores the
+// timeout once it has sent its request, and waits until the API server gives up.
+func (p portForwarder) upgrade(ctx context.Context, pod string) (httpstream.Connection, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	deadline, _ := ctx.Deadline()
+	config := new(*p.config)
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return withContext{ctx, next} })
 	url := p.core.Post().Namespace(p.namespace).Resource("pods").Name(pod).SubResource("portforward").URL()
-	transport, upgrader, err := spdy.RoundTripperFor(p.config)
+	transport, upgrader, err := spdy.RoundTripperFor(config)
 	if err != nil {
 		return nil, err
 	}
-	webSocket, err := portforward.NewSPDYOverWebsocketDialerForStreaming(url, p.config)
+	webSocket, err := portforward.NewSPDYOverWebsocketDialerForStreaming(url, config)
 	if err != nil {
 		return nil, err
 	}
 	plain := spdy.NewDialerForStreaming(upgrader, &http.Client{Transport: transport}, http.MethodPost, url)
-	always := func(error) bool { return true }
-	session, _, err := portforward.NewFallbackDialerForStreaming(webSocket, plain, always).Dial(portforward.PortForwardProtocolV1Name)
+	inTime := func(error) bool { return time.Now().Before(deadline) }
+	session, _, err := portforward.NewFallbackDialerForStreaming(webSocket, plain, inTime).Dial(portforward.PortForwardProtocolV1Name)
 	// The library reduces the API server's status to its message.
 	if err != nil && strings.Contains(err.Error(), " is forbidden: ") {
 		return nil, apierrors.NewForbidden(corev1.Resource("pods/portforward"), pod, err)

@@ -18,6 +18,7 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/diagnose"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
@@ -96,12 +97,14 @@ type handler struct {
 
 	mu   sync.Mutex
 	last snapshot
+	// expires is the time from which a request reads the cluster again.
+	expires time.Time
 }
 
 func (h *handler) overview(r *http.Request) (any, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.last.Overview != nil && time.Since(h.last.Time) < maxAge {
+	if time.Now().Before(h.expires) {
 		return h.last, nil
 	}
 	o, err := h.source.Overview(r.Context())
@@ -113,6 +116,10 @@ func (h *handler) overview(r *http.Request) (any, error) {
 		o.Directors[i].Ports = nil // The page shows only the combined view.
 	}
 	h.last = snapshot{o, recentTakeovers(r.Context(), h.source.Objects)}
+	h.expires = o.Time.Add(maxAge)
+	if pause := cluster.ExtraPause(len(o.Responses)); pause > 0 {
+		h.expires = time.Now().Add(maxAge + pause)
+	}
 	return h.last, nil
 }
 

@@ -4,15 +4,19 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"net/url"
+	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/diagnose"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
@@ -62,6 +66,31 @@ func start(t *testing.T) string {
 		}
 	})
 	return <-ready
+}
+
+func TestLargeClustersAreReadLessOften(t *testing.T) {
+	for nodes, want := range map[int]int{32: 30, 300: 4} {
+		synctest.Test(t, func(t *testing.T) {
+			readings := 0
+			h := &handler{source: Source{Objects: oneEvent{}, Overview: func(context.Context) (*overview.Overview, error) {
+				readings++
+				o := &overview.Overview{Time: time.Now(), Responses: map[cluster.Reporter]time.Time{}}
+				for n := range nodes {
+					o.Responses[cluster.Reporter{Node: strconv.Itoa(n)}] = o.Time
+				}
+				return o, nil
+			}}}
+			for range 30 {
+				if _, err := h.overview(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(2 * time.Second)
+			}
+			if readings != want {
+				t.Errorf("%d nodes were read %d times in a minute, want %d", nodes, readings, want)
+			}
+		})
+	}
 }
 
 func TestPageIsLocalPrivateAndReadOnly(t *testing.T) {

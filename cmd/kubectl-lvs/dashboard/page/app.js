@@ -101,7 +101,8 @@ function update(overview) {
     if (!card.port || card.port.problem !== port.problem) card.why = {time: 0};
     card.port = port;
     card.samples = card.samples.filter(sample => time - sample.time <= view.historyMillis);
-    if (port.traffic?.rate) card.samples.push({time, ...port.traffic.rate});
+    // In a large cluster, several polls return the same reading.
+    if (port.traffic?.rate && card.samples.at(-1)?.time !== time) card.samples.push({time, ...port.traffic.rate});
     return [key, card];
   }));
   replace(byId('directors'), [view.directors(overview.directors)]);
