@@ -105,16 +105,12 @@ func (s *session) overviewOf(ctx context.Context, state *cluster.State, counted 
 }
 
 func (s *session) awaitState(ctx context.Context, subject *drain.Subject, o *drainOptions) error {
-	var counted *drain.Subject
-	if o.drained {
-		counted = subject
-	}
 	for deadline, shown := time.Now().Add(o.timeout), ""; ; {
 		state, err := s.client.State(ctx, s.scope())
 		if err != nil {
 			return err
 		}
-		view := s.overviewOf(ctx, state, counted)
+		view := s.overviewOf(ctx, state, subject)
 		if o.drained && !state.SeesPods {
 			s.warn(view.Gaps)
 			return errors.New("the drain has started, but its connections cannot be counted without live data")

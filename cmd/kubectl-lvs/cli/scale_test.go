@@ -28,7 +28,7 @@ func TestDrainForwardsOnlyToThePodsThatItNeeds(t *testing.T) {
 	for command, want := range map[string][]string{
 		"drain node/node-1":              {"director-lb-1", "director-lb-2"},
 		"drain node/node-1 --wait":       {"director-lb-1", "director-lb-2", "realserver-node-1"},
-		"enable node/node-2 --wait":      {"director-lb-1", "director-lb-2"},
+		"enable node/node-2 --wait":      {"director-lb-1", "director-lb-2", "realserver-node-2"},
 		"drain pod/pod-on-node-1 --wait": {"director-lb-1", "director-lb-2", "realserver-node-1"},
 	} {
 		for _, onlySPDY := range []bool{false, true} {
