@@ -210,7 +210,7 @@ const (
 	gossipReceived    = "Gossip messages received"
 	roleChanges       = "Changes of role"
 	ejections         = "Ejections"
-	kernelChanges     = "Changes to the directors' kernels, such as a server's weight"
+	kernelChanges     = "Changes to the active director's kernel, such as a server's weight"
 	failedConnections = "Failed connections"
 )
 
@@ -236,10 +236,12 @@ func (s *linkSite) readCounters() map[string]float64 {
 			daemons = append(daemons, m.Director)
 		}
 	}
+	active := s.Holder(s.t, 0).Director
 	for _, daemon := range daemons {
 		for series, value := range daemon.Metrics(s.t) {
 			for prefix, counter := range linkSeries {
-				if strings.HasPrefix(series, prefix) {
+				// A standby forwards nothing, and may eject a node whose full link has dropped a probe.
+				if strings.HasPrefix(series, prefix) && (counter != kernelChanges || daemon == active) {
 					counters[counter] += value
 				}
 			}
