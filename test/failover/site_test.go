@@ -144,7 +144,7 @@ func (s *apiServer) start(t *testing.T) {
 }
 
 func (s *apiServer) serve(ctx context.Context, conn net.Conn) {
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	in := bufio.NewReader(conn)
 	first, err := in.Peek(1)
@@ -159,7 +159,7 @@ func (s *apiServer) serve(ctx context.Context, conn net.Conn) {
 	if err != nil {
 		return
 	}
-	defer api.Close()
+	defer func() { _ = api.Close() }()
 	go func() {
 		_, _ = io.Copy(conn, api)
 		_ = conn.Close()

@@ -61,14 +61,13 @@ func (p portForwarder) dial(ctx context.Context, _, address string) (net.Conn, e
 }
 
 // withContext gives a context to the requests of the library's dialers, which take none.
-type withContext struct {
-	ctx  context.Context
-	next http.RoundTripper
+func withContext(ctx context.Context, next http.RoundTripper) http.RoundTripper {
+	return roundTripper(func(request *http.Request) (*http.Response, error) { return next.RoundTrip(request.WithContext(ctx)) })
 }
 
-func (w withContext) RoundTrip(request *http.Request) (*http.Response, error) {
-	return w.next.RoundTrip(request.WithContext(w.ctx))
-}
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(request *http.Request) (*http.Response, error) { return f(request) }
 
 // upgrade prefers WebSocket, because many proxies do not pass SPDY. Without WebSocket, the library ignores the
 // timeout once it has sent its request, and waits until the API server gives up.
@@ -77,7 +76,7 @@ func (p portForwarder) upgrade(ctx context.Context, pod string) (httpstream.Conn
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	config := new(*p.config)
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return withContext{ctx, next} })
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return withContext(ctx, next) })
 	url := p.core.Post().Namespace(p.namespace).Resource("pods").Name(pod).SubResource("portforward").URL()
 	transport, upgrader, err := spdy.RoundTripperFor(config)
 	if err != nil {

@@ -68,18 +68,7 @@ func parse(args []string, help io.Writer) (options, error) {
 	flags.BoolVar(&o.egress, "egress", false, "measure connections from a pod instead, with masquerading and from a VIP")
 	flags.BoolVar(&o.ranges, "source-ranges", false, "measure VIPs with 1 and 255 source ranges instead")
 	err := flags.Parse(args)
-	if o.ranges {
-		o.paths = nil
-	}
-	if o.egress {
-		o.paths = []string{egressPath}
-	}
-	if o.http {
-		o.vips = []int{1}
-		if !flags.Changed("paths") {
-			o.paths = plan.HTTPPaths()
-		}
-	}
+	o.applyMode(flags.Changed("paths"))
 	switch {
 	case err != nil:
 		return o, err
@@ -101,6 +90,22 @@ func parse(args []string, help io.Writer) (options, error) {
 	}
 	o.paths, err = harness.Select("paths", append(o.paths, plan.Bare), names)
 	return o, err
+}
+
+// applyMode sets the paths and the numbers of VIPs that the flag of a mode implies.
+func (o *options) applyMode(explicitPaths bool) {
+	if o.ranges {
+		o.paths = nil
+	}
+	if o.egress {
+		o.paths = []string{egressPath}
+	}
+	if o.http {
+		o.vips = []int{1}
+		if !explicitPaths {
+			o.paths = plan.HTTPPaths()
+		}
+	}
 }
 
 func (o options) selected() []plan.Path {

@@ -66,28 +66,12 @@ func (g Guard) write(ctx context.Context, desired map[netstate.GuardKey]bool) er
 	if err := g.writeChains(after); err != nil {
 		return err
 	}
-	type elements struct{ remove, add []nftables.SetElement }
-	of := map[entrySet]*elements{}
-	for k, present := range desired {
-		for set, element := range g.elements(k) {
-			if of[set] == nil {
-				of[set] = &elements{}
-			}
-			if present {
-				of[set].add = append(of[set].add, element)
-			} else {
-				of[set].remove = append(of[set].remove, element)
-			}
-		}
-	}
 	conn, err := g.namespace().Connect()
 	if err != nil {
 		return err
 	}
-	for set, e := range of {
-		if err := nft.QueueElements(conn, set.describe(), e.remove, e.add); err != nil {
-			return err
-		}
+	if err := g.queueEntries(conn, desired); err != nil {
+		return err
 	}
 	if err := before.queueElements(conn, after); err != nil {
 		return err
@@ -109,6 +93,29 @@ func (g Guard) write(ctx context.Context, desired map[netstate.GuardKey]bool) er
 	}
 	before.deleteUnused(conn, after)
 	deleteUnusedLimits(conn, replaced, sets)
+	return nil
+}
+
+func (g Guard) queueEntries(conn *nftables.Conn, desired map[netstate.GuardKey]bool) error {
+	type elements struct{ remove, add []nftables.SetElement }
+	of := map[entrySet]*elements{}
+	for k, present := range desired {
+		for set, element := range g.elements(k) {
+			if of[set] == nil {
+				of[set] = &elements{}
+			}
+			if present {
+				of[set].add = append(of[set].add, element)
+			} else {
+				of[set].remove = append(of[set].remove, element)
+			}
+		}
+	}
+	for set, e := range of {
+		if err := nft.QueueElements(conn, set.describe(), e.remove, e.add); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

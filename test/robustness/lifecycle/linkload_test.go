@@ -48,7 +48,7 @@ func (l *linkLoad) serve(ctx context.Context, p *pod) error {
 
 // respond leaves errors to the client, which knows whether it has ended the connection itself.
 func (l *linkLoad) respond(conn net.Conn, index byte) {
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	var request transfer
 	if binary.Read(conn, binary.BigEndian, &request) != nil {
 		return
@@ -112,7 +112,7 @@ func (l *linkLoad) request(ctx context.Context, request transfer, address string
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	// A reset discards the unsent data, which would otherwise occupy the links during the next measurement.
 	keep := context.AfterFunc(ctx, func() {
 		_ = conn.(*net.TCPConn).SetLinger(0)
