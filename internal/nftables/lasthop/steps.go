@@ -24,7 +24,7 @@ const maxStepBytes = 2 << 20
 func nextStep(have, want netstate.LastHop) netstate.LastHop {
 	sizes := map[netstate.ServiceKey]int{}
 	for service, backends := range difference(want, have).Services {
-		sizes[service] = sizeOf(backends) + 4*elementBytes*len(want.Ports[service])
+		sizes[service] = sizeOf(backends) + sizeOfRanges(backends.Refused) + 4*elementBytes*len(want.Ports[service])
 	}
 	order := slices.SortedFunc(maps.Keys(sizes), func(a, b netstate.ServiceKey) int { return cmp.Compare(sizes[a], sizes[b]) })
 	count, total := 0, 0
@@ -32,11 +32,11 @@ func nextStep(have, want netstate.LastHop) netstate.LastHop {
 	for ; count < len(order) && total < maxStepBytes; count++ {
 		total += sizes[order[count]]
 		refused := want.Services[order[count]].Refused
-		if chain := refusalChain(refused); !counted[chain] {
-			counted[chain] = true
-			// A range has a rule, and two elements in each of two sets.
-			total += len(refused) * (ruleBytes + 4*elementBytes)
+		chain := refusalChain(refused)
+		if counted[chain] {
+			total -= sizeOfRanges(refused) // Services share the chain.
 		}
+		counted[chain] = true
 	}
 	if count == len(order) {
 		return want
@@ -53,6 +53,11 @@ func nextStep(have, want netstate.LastHop) netstate.LastHop {
 		}
 	}
 	return step
+}
+
+// sizeOfRanges estimates the messages for a refusalChain, in bytes. A range has a rule, and two elements in each of two sets.
+func sizeOfRanges(refused []netstate.ClientRange) int {
+	return len(refused) * (ruleBytes + 4*elementBytes)
 }
 
 // sizeOf estimates the messages for the result of describeService, in bytes.

@@ -32,3 +32,23 @@ func TestLargeChangeIsSplitWithSmallServicesFirst(t *testing.T) {
 		have = next
 	}
 }
+
+func TestSourceRangesCountTowardsTheOrderOfServices(t *testing.T) {
+	vip := netstate.Key{Addr: netip.MustParseAddr("192.0.2.1")}
+	open := netstate.ServiceKey{Key: vip, Protocol: netstate.TCP, Port: 80}
+	persistent := backendsOf(1, 1)
+	persistent.Persistence = time.Hour
+	want := netstate.LastHop{Services: map[netstate.ServiceKey]netstate.Backends{open: persistent}}
+	for i := range byte(64) {
+		restricted := backendsOf(1)
+		for n := range byte(100) {
+			client := netip.AddrFrom4([4]byte{198, 18, 100 + n, i})
+			restricted.Refused = append(restricted.Refused, netstate.NewClientRange(client, client))
+		}
+		want.Services[netstate.ServiceKey{Key: vip, Protocol: netstate.TCP, Port: 1000 + uint16(i)}] = restricted
+	}
+	first := nextStep(netstate.LastHop{}, want)
+	if _, written := first.Services[open]; !written || first.Equal(want) {
+		t.Errorf("the first step writes %d of %d services; the one without ranges is written: %t", len(first.Services), len(want.Services), written)
+	}
+}
