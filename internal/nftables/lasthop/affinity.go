@@ -71,12 +71,12 @@ func (w *writer) deleteAffinity(service netstate.ServiceKey, before, after netst
 const maxRestoredClients = 100_000
 
 // affinity is the content of the affinity sets, saved while the table is replaced.
-type affinity []nft.Set
+type affinity map[netstate.ServiceKey][]nft.Set
 
 // readAffinity reads the clients of the pods in want from the existing table. It skips sets that
 // are missing or unreadable; the hash then selects pods for their clients.
 func readAffinity(conn *nftables.Conn, want netstate.LastHop) affinity {
-	var saved affinity
+	saved := affinity{}
 	remaining := maxRestoredClients
 	for service, backends := range want.Services {
 		for _, pod := range affinityPods(backends) {
@@ -91,17 +91,23 @@ func readAffinity(conn *nftables.Conn, want netstate.LastHop) affinity {
 					remaining--
 				}
 			}
-			saved = append(saved, clients)
+			saved[service] = append(saved[service], clients)
 		}
 	}
 	return saved
 }
 
-// restore queues the saved clients with their remaining time.
-func (a affinity) restore(conn *nftables.Conn) error {
-	for _, clients := range a {
-		if err := nft.QueueElements(conn, clients.Set, nil, clients.Elements); err != nil {
-			return err
+// restore queues the saved clients, with their remaining time, of the services that a step from have to next adds.
+func (a affinity) restore(conn *nftables.Conn, have, next netstate.LastHop) error {
+	for service, sets := range a {
+		_, had := have.Services[service]
+		if _, has := next.Services[service]; had || !has {
+			continue
+		}
+		for _, clients := range sets {
+			if err := nft.QueueElements(conn, clients.Set, nil, clients.Elements); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -88,12 +88,17 @@ func (h *LastHop) Set(ctx context.Context, want netstate.LastHop) error {
 // replace updates the table, or rewrites it if that is not possible.
 func (h *LastHop) replace(want netstate.LastHop) error {
 	// The update fails if another program deleted a part of the table.
-	if h.written != nil && h.update(want) == nil {
+	if h.written != nil && h.update(want, nil) == nil {
 		return nil
 	}
 	h.written = nil
 	first := nextStep(netstate.LastHop{}, want)
-	build := func(w *writer) error { return w.build(first) }
+	var clients affinity
+	build := func(w *writer) error {
+		// The first transaction also deletes the clients of the services that later ones add.
+		clients = readAffinity(w.conn, want)
+		return w.build(first, clients)
+	}
 	err := h.write(build)
 	// Before Linux 5.9, the kernel refuses a reset in prerouting, and the error does not name the rule. The table
 	// is therefore tried without resets. If that fails too, they were not the cause.
@@ -105,7 +110,7 @@ func (h *LastHop) replace(want netstate.LastHop) error {
 	}
 	if err == nil {
 		h.written = &first
-		err = h.update(want)
+		err = h.update(want, clients)
 	}
 	if err != nil {
 		return fmt.Errorf("writing the nftables table for local pods: %w", nft.WrapUnsupported(err))
@@ -113,11 +118,18 @@ func (h *LastHop) replace(want netstate.LastHop) error {
 	return nil
 }
 
-// update changes the existing table, in as many transactions as the size of the change requires.
-func (h *LastHop) update(want netstate.LastHop) error {
+// update changes the existing table, in as many transactions as the size of the change requires. Each service
+// that it adds gets its saved clients.
+func (h *LastHop) update(want netstate.LastHop, clients affinity) error {
 	for !h.written.Equal(want) {
 		next := nextStep(*h.written, want)
-		if err := h.write(func(w *writer) error { return w.change(*h.written, next) }); err != nil {
+		step := func(w *writer) error {
+			if err := w.change(*h.written, next); err != nil {
+				return err
+			}
+			return clients.restore(w.conn, *h.written, next)
+		}
+		if err := h.write(step); err != nil {
 			return err
 		}
 		h.written = &next

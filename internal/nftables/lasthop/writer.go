@@ -22,10 +22,8 @@ type writer struct {
 	health               []netip.AddrPort
 }
 
-// build queues the whole table in place of the existing one. Clients with session affinity keep
-// their pods.
-func (w *writer) build(want netstate.LastHop) error {
-	clients := readAffinity(w.conn, want)
+// build queues the whole table in place of the existing one. The saved clients keep their pods.
+func (w *writer) build(want netstate.LastHop, clients affinity) error {
 	// Deleting a table that does not exist would fail the whole transaction, so it is added first. The new table
 	// is in the same transaction, so no packet finds the node without rules.
 	w.conn.AddTable(podsTable())
@@ -36,7 +34,7 @@ func (w *writer) build(want netstate.LastHop) error {
 	if err := w.change(netstate.LastHop{}, want); err != nil {
 		return err
 	}
-	return clients.restore(w.conn)
+	return clients.restore(w.conn, netstate.LastHop{}, want)
 }
 
 // writeLayout queues the fixed sets, and replaces the rules of the fixed chains.
