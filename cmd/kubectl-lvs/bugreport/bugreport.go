@@ -32,7 +32,7 @@ import (
 
 const (
 	maxLogLines = 5000
-	// logTimeout keeps a dead node from delaying the report.
+	// logTimeout keeps a dead node from delaying the report. It ends when a log begins, because all logs share the user's link.
 	logTimeout = 5 * time.Second
 	// maxConcurrentLogs limits the logs in memory.
 	maxConcurrentLogs = 32
@@ -147,13 +147,20 @@ func (r *Report) readLogs(ctx context.Context, pod *corev1.Pod) (logs map[string
 	if len(pod.Spec.Containers) == 0 {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, logTimeout)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	logs = map[string][]byte{}
 	read := func(suffix string, previous bool) {
 		options := &corev1.PodLogOptions{Container: pod.Spec.Containers[0].Name, Previous: previous, TailLines: new(int64(maxLogLines))}
-		text, err := r.client.Core.Pods(pod.Namespace).GetLogs(pod.Name, options).DoRaw(ctx)
-		logs["logs/"+pod.Name+suffix], failure = text, cmp.Or(failure, err)
+		timeout := time.AfterFunc(logTimeout, func() { cancel(fmt.Errorf("no response within %s", logTimeout)) })
+		stream, err := r.client.Core.Pods(pod.Namespace).GetLogs(pod.Name, options).Stream(ctx)
+		timeout.Stop()
+		var text []byte
+		if err == nil {
+			text, err = io.ReadAll(stream) // The client's request timeout still applies.
+			_ = stream.Close()
+		}
+		logs["logs/"+pod.Name+suffix], failure = text, cmp.Or(failure, context.Cause(ctx), err)
 	}
 	read(".log", false)
 	if slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.RestartCount > 0 }) {

@@ -41,6 +41,8 @@ type fakeCluster struct {
 	// delay is the time that an agent needs for a response.
 	delay    time.Duration
 	logLines int
+	// intercept reports whether it has responded in place of a pod's kubelet. It may be nil.
+	intercept func(w http.ResponseWriter, resource, pod string) bool
 
 	kubeconfig string
 	// lists has the objects by resource, and ports the live data by pod.
@@ -129,6 +131,7 @@ func (c *fakeCluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	resource, pod := path.Base(r.URL.Path), path.Base(path.Dir(r.URL.Path))
 	node, byNode := strings.CutPrefix(r.URL.Query().Get("fieldSelector"), "spec.nodeName=")
 	switch {
+	case c.intercept != nil && c.intercept(w, resource, pod):
 	case c.dead != nil && (resource == "portforward" || resource == "log") && c.dead(pod):
 		<-r.Context().Done()
 	case resource == "portforward":

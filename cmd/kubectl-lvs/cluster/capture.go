@@ -20,7 +20,7 @@ import (
 // captureTimeout applies to the start of a capture, and again to its result.
 const captureTimeout = 10 * time.Second
 
-var errCaptureTimeout = fmt.Errorf("%w within %s", errNoResponse, captureTimeout)
+var errCaptureTimeout = fmt.Errorf("did not respond within %s", captureTimeout)
 
 // Trace has all reporters capture packets while the function during runs. It passes the number of those that do.
 func (c *Client) Trace(

@@ -15,9 +15,10 @@ import (
 // maxNamedReporters limits the reporters that one gap names.
 const maxNamedReporters = 5
 
+// errNoResponse marks a failed connection, whose details differ between nodes. A timeout does not wrap it.
 var errNoResponse = errors.New("did not respond")
 
-// gapsOf returns one gap for each kind of failure. All unresponsive reporters share one, which has the details of
+// gapsOf returns one gap for each kind of failure. All failed connections share one, which has the details of
 // the first. Directors come first, because they matter most.
 func (c *Client) gapsOf(failures map[Reporter]error) (gaps []string) {
 	alike := map[string][]Reporter{}

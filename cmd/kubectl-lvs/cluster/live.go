@@ -137,7 +137,7 @@ func requestAll[T any](
 			case err == nil:
 				results[reporter], times[reporter] = result, time.Now()
 			case errors.Is(err, context.DeadlineExceeded):
-				failures[reporter] = fmt.Errorf("%w within %s", errNoResponse, r.timeout)
+				failures[reporter] = fmt.Errorf("did not respond within %s", r.timeout)
 			default:
 				failures[reporter] = err
 			}

@@ -108,7 +108,8 @@ func (h *handler) overview(r *http.Request) (any, error) {
 		return h.last, nil
 	}
 	o, err := h.source.Overview(r.Context())
-	if err != nil {
+	// A browser that disconnects leaves an incomplete reading, which the next request must not get.
+	if err := errors.Join(err, r.Context().Err()); err != nil {
 		return nil, err
 	}
 	o.AddRates(h.last.Overview)

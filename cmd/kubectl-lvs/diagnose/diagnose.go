@@ -13,7 +13,6 @@ package diagnose
 import (
 	"context"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 
@@ -149,9 +148,7 @@ func gather(ctx context.Context, c Cluster, state *cluster.State, selected []*ev
 			from := slices.DeleteFunc(state.Reporters(*e.vs), func(r cluster.Reporter) bool { return ports.Find(r, e.target) == nil })
 			e.ports = ports
 			e.probes, more[i] = c.Probe(ctx, state, from, e.target, e.senders())
-			// Only the reporters that have responded are requested again.
-			responsive := slices.Collect(maps.Keys(e.probes))
-			e.afterProbes, _ = c.Ports(ctx, state, responsive, e.target.VIP)
+			e.afterProbes, _ = c.Ports(ctx, state, e.needSecondReading(from), e.target.VIP)
 			return nil
 		})
 	}

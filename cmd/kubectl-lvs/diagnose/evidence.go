@@ -21,7 +21,7 @@ type evidence struct {
 	client netip.Addr
 	// clientDropped is Query.ClientDropped.
 	clientDropped bool
-	// ports was read before the probes, and afterProbes after them.
+	// ports was read before the probes, and afterProbes after them from those that needSecondReading.
 	ports, afterProbes cluster.Ports
 	probes             map[cluster.Reporter]telemetry.Probe
 	objects            objects
@@ -60,6 +60,28 @@ func (e *evidence) choosePort() {
 		}
 	}
 	e.dropRemoteProbes()
+}
+
+// needSecondReading returns the responsive reporters whose counters can locate a failed probe: the directors, and the
+// agents of the nodes that may have lost one. In a large cluster, each further request would open a port forward.
+func (e *evidence) needSecondReading(from []cluster.Reporter) []cluster.Reporter {
+	suspects, failedThrough := map[string]bool{}, false
+	for _, probe := range e.probes {
+		failedThrough = failedThrough || failed(probe.Through)
+		for _, server := range probe.Servers {
+			if !failed(server.VIP) {
+				continue
+			}
+			if node := e.state.NodeOf(server.Address.Addr()); node != nil {
+				suspects[node.Name] = true
+			}
+		}
+	}
+	// A connection through the active director can have gone to any node.
+	return slices.DeleteFunc(slices.Clone(from), func(r cluster.Reporter) bool {
+		_, responded := e.probes[r]
+		return !responded || r.Component == cluster.Agent && !failedThrough && !suspects[r.Node]
+	})
 }
 
 // conditionOf returns the zero Condition if there is none of that type.

@@ -35,6 +35,8 @@ type hop struct {
 	// received and sent count the pods' packets during the probes. They are valid if counted is true.
 	received, sent uint64
 	counted        bool
+	// hasCounters means that the agent has reported counters for the pods, and has responded to the probe.
+	hasCounters bool
 }
 
 func (e *evidence) hops() (hops []hop) {
@@ -53,7 +55,8 @@ func (e *evidence) hops() (hops []hop) {
 		h.received = h.received - received
 		h.sent = h.sent - sent
 		h.counted = h.counted && before
-		h.fromAgent = e.probes[agent]
+		h.fromAgent, h.hasCounters = e.probes[agent]
+		h.hasCounters = h.hasCounters && before
 		hops = append(hops, h)
 	}
 	return hops
@@ -111,7 +114,7 @@ func (e *evidence) lastHop() finding {
 				" admits only some addresses; test from one of them")
 		case broken:
 			problems = append(problems, f)
-		case h.fromDirector.VIP == "" && !h.counted && len(h.fromAgent.Servers) == 0:
+		case h.fromDirector.VIP == "" && !h.hasCounters && len(h.fromAgent.Servers) == 0:
 			unknown = append(unknown, h.name+" could not be tested")
 		case h.fromDirector.VIP == "" && h.silentToAgent() && policy != "":
 			unknown = append(unknown, "the pods on "+h.name+" do not answer its agent, but NetworkPolicy "+policy+" admits only some addresses")

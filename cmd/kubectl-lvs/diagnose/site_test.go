@@ -52,7 +52,9 @@ func (s *site) Ports(ctx context.Context, state *cluster.State, from []cluster.R
 		traffic.Received.Packets = s.readings
 	}
 	agent := cluster.Reporter{Component: cluster.Agent, Node: "worker"}
-	all[agent] = []telemetry.Port{{Target: s.ports["a"].Target, Servers: []telemetry.Server{{Traffic: &traffic}}}}
+	if slices.Contains(from, agent) {
+		all[agent] = []telemetry.Port{{Target: s.ports["a"].Target, Servers: []telemetry.Server{{Traffic: &traffic}}}}
+	}
 	return all, nil
 }
 
