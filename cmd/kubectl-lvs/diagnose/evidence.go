@@ -80,7 +80,8 @@ func (e *evidence) needSecondReading(from []cluster.Reporter) []cluster.Reporter
 	// A connection through the active director can have gone to any node.
 	return slices.DeleteFunc(slices.Clone(from), func(r cluster.Reporter) bool {
 		_, responded := e.probes[r]
-		return !responded || r.Component == cluster.Agent && !failedThrough && !suspects[r.Node]
+		mayHaveLost := failedThrough || suspects[r.Node]
+		return !responded || r.Component == cluster.Agent && !mayHaveLost
 	})
 }
 

@@ -69,6 +69,7 @@ func addUntrackedTunnels(t *nft.Table) {
 // addExemptions untracks health ports. It first accepts the packets that neither its rules nor those of addUntrackedProbes match.
 func addExemptions(t *nft.Table, health []netip.AddrPort) {
 	other := nft.All(nft.OIF.IsNot(nft.LoopbackIndex), nft.IsTCPOrUDP(), nft.SPort.IsNot(netstate.DeliveryProbePort))
-	t.Append(trackOutChain, nft.NewRule("forwarded by IPVS", nft.IsUntracked(), nft.Accept()), nft.NewRule("other traffic", other, nft.Accept()))
+	t.Append(trackOutChain, nft.NewRule("forwarded by IPVS", nft.IsUntracked(), nft.Accept()))
+	t.Append(trackOutChain, nft.NewRule("other traffic", other, nft.Accept()))
 	t.Append(trackOutChain, nft.UntrackLoopback(health)...)
 }
