@@ -153,8 +153,8 @@ type DirectorPoolSpec struct {
 	// guard controls the directors' nftables table. With Enabled, the default, packets for VIPs
 	// bypass the NAT rules and connection tracking of kube-proxy and the network plugin, and
 	// packets for unconfigured ports are dropped. Use Disabled only on nodes without such rules. It
-	// rules out sourceRanges, the forwarding methods Node and NAT, port ranges, passive detection,
-	// egress, and directors as real servers.
+	// rules out sourceRanges, deniedSources, the forwarding methods Node and NAT, port ranges,
+	// passive detection, egress, and directors as real servers.
 	// +kubebuilder:default=Enabled
 	// +optional
 	Guard GuardMode `json:"guard,omitempty"`

@@ -21,8 +21,8 @@ const (
 	// default, the method is selected for each endpoint.
 	AnnotationForwardingMethod = "lvs-operator.io/forwarding-method"
 	// AnnotationBalancing is a YAML or JSON object with any of the fields scheduler, schedulerFlags,
-	// healthChecks, drain, slowStart, connectionLimit, whenAllFail, onFailure and onNodeFailure
-	// of a VirtualServer's spec. The manager sets them in the Service's VirtualServers.
+	// healthChecks, passiveDetection, quorum, drain, slowStart, connectionLimit, deniedSources, flowCache, whenAllFail,
+	// onFailure and onNodeFailure of a VirtualServer's spec. The manager sets them in the Service's VirtualServers.
 	AnnotationBalancing = "lvs-operator.io/balancing"
 	// AnnotationLastGoodBalancing is set by the manager to the last value of AnnotationBalancing that
 	// it accepted. It applies while that annotation has a mistake.

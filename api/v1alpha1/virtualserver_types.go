@@ -71,6 +71,7 @@ type VirtualServerList struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.sorryServer) || !has(self.realServers) || !self.realServers.exists(r, r.address == self.sorryServer.address)",message="the sorry server cannot be one of the real servers"
 // +kubebuilder:validation:XValidation:rule="!has(self.sourceRanges) || self.addresses.all(a, self.sourceRanges.exists(r, r.contains(':') == a.contains(':')))",message="sourceRanges must have an entry for the address family of every VIP; use 0.0.0.0/0 or ::/0 to allow all clients"
 // +kubebuilder:validation:XValidation:rule="!has(self.sourceRanges) || self.sourceRanges.size() * self.ports.size() * self.addresses.size() <= 16384",message="the product of the numbers of sourceRanges, ports and addresses must be at most 16384: split the VirtualServer"
+// +kubebuilder:validation:XValidation:rule="!has(self.deniedSources) || self.deniedSources.size() * self.ports.size() * self.addresses.size() <= 16384",message="the product of the numbers of deniedSources, ports and addresses must be at most 16384: split the VirtualServer"
 // +kubebuilder:validation:XValidation:rule="!has(self.healthChecks) || !has(self.podSelector) && !has(self.serviceName) || self.healthChecks.all(c, !has(c.http) || !has(c.http.endpoint))",message="http.endpoint cannot be combined with podSelector or serviceName"
 // +kubebuilder:validation:XValidation:rule="!has(self.nodeSelector) || !has(self.realServers) && !has(self.podSelector) && !has(self.serviceName)",message="nodeSelector cannot be combined with realServers, podSelector or serviceName"
 // +kubebuilder:validation:XValidation:rule="!has(self.nodeSelector) || (!has(self.forwardingMethod) || self.forwardingMethod == 'Node') && !(self.scheduler in ['dh', 'fo', 'ovf'])",message="nodeSelector supports only forwardingMethod Node, and not the schedulers dh, fo and ovf"
@@ -118,6 +119,15 @@ type VirtualServerSpec struct {
 	// +kubebuilder:validation:MaxItems=256
 	// +optional
 	SourceRanges []AddressRange `json:"sourceRanges,omitempty"`
+
+	// deniedSources lists clients whose traffic is dropped even if sourceRanges allows it, in the same formats. Their
+	// open connections stall too. The pool's directors are never denied. It requires the DirectorPool's guard.
+	// If omitted, no client is denied.
+	// +listType=set
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=256
+	// +optional
+	DeniedSources []AddressRange `json:"deniedSources,omitempty"`
 
 	// internalClients determines what handles connections from pods and processes on director
 	// nodes. With Directors, the default, IPVS does. With ClusterProxy, kube-proxy does, and the

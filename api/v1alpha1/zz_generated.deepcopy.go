@@ -1866,6 +1866,11 @@ func (in *VirtualServerSpec) DeepCopyInto(out *VirtualServerSpec) {
 		*out = make([]AddressRange, len(*in))
 		copy(*out, *in)
 	}
+	if in.DeniedSources != nil {
+		in, out := &in.DeniedSources, &out.DeniedSources
+		*out = make([]AddressRange, len(*in))
+		copy(*out, *in)
+	}
 	if in.SchedulerFlags != nil {
 		in, out := &in.SchedulerFlags, &out.SchedulerFlags
 		*out = make([]SchedulerFlag, len(*in))

@@ -103,6 +103,15 @@ spec:
                   connectionLimit limits the rate of new connections. It requires the DirectorPool's guard and the kernel module
                   nft_limit. If omitted, there is no limit.
                 properties:
+                  perClientPerSecond:
+                    description: |-
+                      perClientPerSecond is the number of new connections per second that a director accepts from one client on each
+                      address, with a burst of the same number. A client is an IPv4 address or an IPv6 /64. Its further attempts are
+                      dropped, and do not count toward perSecond. If omitted, only perSecond applies.
+                    format: int32
+                    maximum: 1000000
+                    minimum: 1
+                    type: integer
                   perSecond:
                     description: |-
                       perSecond is the number of new connections per second that a director accepts on each address, for all ports
@@ -115,6 +124,41 @@ spec:
                 required:
                 - perSecond
                 type: object
+              deniedSources:
+                description: |-
+                  deniedSources lists clients whose traffic is dropped even if sourceRanges allows it, in the same formats. Their
+                  open connections stall too. The pool's directors are never denied. It requires the DirectorPool's guard.
+                  If omitted, no client is denied.
+                items:
+                  description: |-
+                    AddressRange is a set of addresses of one family: a single address ("192.168.11.200"), an
+                    inclusive range ("192.168.11.200-192.168.11.220") or a CIDR ("192.168.11.0/24"). A range whose
+                    end precedes its start is empty.
+                  maxLength: 91
+                  minLength: 2
+                  type: string
+                  x-kubernetes-validations:
+                  - message: must be an address in canonical form, a range ADDRESS-ADDRESS
+                      or a network ADDRESS/LENGTH
+                    rule: self.matches('[-/]') || isIP(self) && ip.isCanonical(self)
+                  - message: must be a network in CIDR notation, in canonical form
+                      and without host bits
+                    rule: '!self.contains(''/'') || isCIDR(self) && string(cidr(self).masked())
+                      == self'
+                  - message: must begin with an address in canonical form
+                    rule: '!self.contains(''-'') || isIP(self.substring(0, self.indexOf(''-'')))
+                      && ip.isCanonical(self.substring(0, self.indexOf(''-'')))'
+                  - message: must end with an address in canonical form
+                    rule: '!self.contains(''-'') || isIP(self.substring(self.indexOf(''-'')
+                      + 1)) && ip.isCanonical(self.substring(self.indexOf(''-'') +
+                      1))'
+                  - message: must begin and end with addresses of the same family
+                    rule: '!self.contains(''-'') || self.substring(0, self.indexOf(''-'')).contains('':'')
+                      == self.substring(self.indexOf(''-'') + 1).contains('':'')'
+                maxItems: 256
+                minItems: 1
+                type: array
+                x-kubernetes-list-type: set
               directorPoolName:
                 default: default
                 description: |-
@@ -1457,6 +1501,10 @@ spec:
             - message: 'the product of the numbers of sourceRanges, ports and addresses
                 must be at most 16384: split the VirtualServer'
               rule: '!has(self.sourceRanges) || self.sourceRanges.size() * self.ports.size()
+                * self.addresses.size() <= 16384'
+            - message: 'the product of the numbers of deniedSources, ports and addresses
+                must be at most 16384: split the VirtualServer'
+              rule: '!has(self.deniedSources) || self.deniedSources.size() * self.ports.size()
                 * self.addresses.size() <= 16384'
             - message: http.endpoint cannot be combined with podSelector or serviceName
               rule: '!has(self.healthChecks) || !has(self.podSelector) && !has(self.serviceName)
