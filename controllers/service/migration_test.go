@@ -342,3 +342,15 @@ func TestMalformedRequestGetsNoArbitraryAddress(t *testing.T) {
 		}
 	})
 }
+
+// Advice to extend the range would only lead to a second refusal.
+func TestRequestForNodeAddressNamesTheNode(t *testing.T) {
+	for _, addr := range []string{"192.0.2.2", "2001:db8::2", "192.0.2.12"} {
+		s := newMigration(t)
+		s.onInterface("192.0.2.12")
+		s.create(web("web", preferDualStack, pinned(addr)))
+		s.settle("web")
+		s.wantCondition("web", metav1.ConditionFalse, ipam.ReasonAddressNotAllowed)
+		s.wantWarning(addr + " is an address of node n1; request another address\n")
+	}
+}

@@ -78,6 +78,11 @@ func problemf(reason, format string, args ...any) Problem {
 
 // refusal explains why a Service does not get an address that it requests.
 func (a Allocator) refusal(s *Service, addr netip.Addr) Problem {
+	// No range can make a reserved address usable, so that cause comes first. An address in the Service's status is an
+	// exception, because another load balancer may have added it to a node, and will remove it.
+	if what := a.Reserved(addr); what != "" && (!slices.Contains(s.Current, addr) || a.replaceable(addr)) {
+		return problemf(ReasonAddressNotAllowed, "%s is %s; request another address", addr, what)
+	}
 	claim := a.Claims[addr]
 	switch a.obstacle(s, addr, claim) {
 	case notAllowed:
