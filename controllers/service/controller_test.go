@@ -296,6 +296,7 @@ func TestAddressOutsideRangeIsReported(t *testing.T) {
 	s.settle("web")
 	s.want("web", "192.0.2.10")
 	s.wantCondition("web", metav1.ConditionTrue, v1alpha1.ReasonAddressOutsideRange)
+	s.wantWarning("AddressOutsideRange the Service keeps 192.0.2.10")
 }
 
 // Each range is counted at most once a second.

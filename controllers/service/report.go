@@ -93,7 +93,12 @@ func (view *serviceView) announcementDue(now time.Time) time.Duration {
 
 // report publishes the problems of a Service in its condition and in events.
 func (c *Controller) report(ctx context.Context, allocator ipam.Allocator, view *serviceView, problems []ipam.Problem) error {
-	c.warn(view, problems)
+	var outside []ipam.Problem
+	// A Service with a VirtualServer for a further address is already moving.
+	if view.service != nil && c.manages(view.service) && len(view.servers) <= len(view.announced()) {
+		outside = view.outsideRanges(allocator)
+	}
+	c.warn(view, slices.Concat(problems, outside))
 	if view.service == nil {
 		return nil
 	}
@@ -134,10 +139,9 @@ func (c *Controller) condition(allocator ipam.Allocator, view *serviceView, prob
 	case len(announced) >= families:
 		condition.Status, condition.Reason = metav1.ConditionTrue, v1alpha1.ReasonAnnounced
 		condition.Message = "directors announce " + formatList(announced)
-		if outside := allocator.Outside(view.name, announced); len(outside) > 0 {
-			condition.Reason = v1alpha1.ReasonAddressOutsideRange
-			condition.Message += fmt.Sprintf("; the Service keeps %s, although no range offers it any longer; "+
-				"restore the range, or request another address", formatList(outside))
+		for _, outside := range view.outsideRanges(allocator) {
+			condition.Reason = outside.Reason
+			condition.Message += "; " + outside.Message
 		}
 		messages = append(view.forwardingNotes(announced), messages...)
 	default:
@@ -154,6 +158,17 @@ func (c *Controller) condition(allocator ipam.Allocator, view *serviceView, prob
 	}
 	condition.Message = abbreviate.Text(strings.Join(messages, "; "), 4*maxMessageBytes)
 	return condition
+}
+
+// outsideRanges returns one warning for the announced addresses that no range offers to the Service, if there are any.
+func (view *serviceView) outsideRanges(allocator ipam.Allocator) []ipam.Problem {
+	outside := allocator.Outside(view.name, view.announced())
+	if len(outside) == 0 {
+		return nil
+	}
+	return []ipam.Problem{{Reason: v1alpha1.ReasonAddressOutsideRange, Severity: ipam.Warning, Message: fmt.Sprintf(
+		"the Service keeps %s, although no range offers it any longer, and can lose it when it is recreated; "+
+			"restore the range, or request another address", formatList(outside))}}
 }
 
 // announced returns the addresses in a Service's status that directors announce, or once did. Other
