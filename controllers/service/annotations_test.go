@@ -94,7 +94,8 @@ func TestCiliumDenyList(t *testing.T) {
 	}
 	s.create(web("some", deny("64.0.0.0/2", "192.0.0.0/3")), web("all", deny("0.0.0.0/1", "128.0.0.0/1")))
 	s.settle("some", "all")
-	if got, want := s.clients("some"), []string{"0.0.0.0/2", "128.0.0.0/2", "224.0.0.0/3"}; !slices.Equal(slices.Sorted(slices.Values(got)), want) {
+	want := []string{"0.0.0.0-63.255.255.255", "128.0.0.0-191.255.255.255", "224.0.0.0-255.255.255.255"}
+	if got := s.clients("some"); !slices.Equal(got, want) {
 		t.Errorf("the allowed clients are %v, want %v", got, want)
 	}
 	s.want("all")

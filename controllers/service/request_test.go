@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
 
 // FuzzRequest checks that any annotation causes few problems, and that the cache keeps all that a request depends on.
@@ -44,14 +45,15 @@ func FuzzDenyList(f *testing.F) {
 	f.Add("10.0.0.0/8,10.1.0.0/16", "10.1.2.3")
 	f.Add("2001:db8::1/128", "2001:db8::1")
 	f.Fuzz(func(t *testing.T, list, text string) {
-		denied, err := allowedClients(web("web", annotated(corev1.AnnotationLoadBalancerSourceRangesKey, list)))
+		service := web("web", annotated(corev1.AnnotationLoadBalancerSourceRangesKey, list, ciliumSourcePolicy, "deny"))
+		denied, _ := listedNetworks(service)
 		client, _ := netip.ParseAddr(text)
-		if err != nil || !client.IsValid() || client.Zone() != "" || !slices.ContainsFunc(denied, func(p netip.Prefix) bool { return p.Addr().Is4() == client.Is4() }) {
+		if sourceRangeProblem(service, 1) != nil || !client.IsValid() || client.Zone() != "" || client.Is4In6() {
 			return
 		}
-		allowed, err := allExcept(denied)
-		contains := func(p netip.Prefix) bool { return p.Contains(client) }
-		if err == nil && slices.ContainsFunc(allowed, contains) == slices.ContainsFunc(denied, contains) {
+		allowed := sourceRanges(service, client)
+		admitted := len(allowed) == 0 || iprange.ParseAll(allowed).Contains(client)
+		if admitted == slices.ContainsFunc(denied, func(p netip.Prefix) bool { return p.Contains(client) }) {
 			t.Errorf("%s is in both or neither of %v and %v", client, denied, allowed)
 		}
 	})

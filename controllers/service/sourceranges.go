@@ -11,6 +11,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
+	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
 
 // reasonSourceRanges means that `loadBalancerSourceRanges` is invalid, so all clients are blocked, or that it omits an
@@ -19,9 +20,8 @@ import (
 //   - Event (Service)
 const reasonSourceRanges = "SourceRangesInvalid"
 
-// allowedClients returns the networks from which clients may connect to a Service. An empty result
-// allows all.
-func allowedClients(service *corev1.Service) ([]netip.Prefix, error) {
+// listedNetworks returns the networks in the source ranges of a Service, which it allows or, with Cilium's annotation, denies.
+func listedNetworks(service *corev1.Service) ([]netip.Prefix, error) {
 	texts := service.Spec.LoadBalancerSourceRanges
 	if len(texts) == 0 {
 		texts = strings.SplitN(service.Annotations[corev1.AnnotationLoadBalancerSourceRangesKey], ",", maxRangeEntries+1)
@@ -42,14 +42,30 @@ func allowedClients(service *corev1.Service) ([]netip.Prefix, error) {
 		clients = append(clients, network.Masked())
 	}
 	slices.SortFunc(clients, netip.Prefix.Compare)
-	clients = slices.Compact(clients)
-	if largestFamily(clients) > maxRanges {
-		return nil, errTooManyRanges
+	return slices.Compact(clients), nil
+}
+
+// allowedClients returns the addresses from which clients may connect to a Service, by family. It omits the
+// families that the source ranges do not name.
+func allowedClients(service *corev1.Service) (map[ipam.Family][]v1alpha1.AddressRange, error) {
+	networks, err := listedNetworks(service)
+	clients := map[ipam.Family][]v1alpha1.AddressRange{}
+	for _, network := range networks {
+		family := ipam.FamilyOf(network.Addr())
+		clients[family] = append(clients[family], v1alpha1.AddressRange(network.String()))
 	}
-	if isDenyList(service) {
-		return allExcept(clients)
+	for _, first := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
+		family := ipam.FamilyOf(first)
+		if len(clients[family]) > 0 && isDenyList(service) {
+			if clients[family] = allExcept(clients[family], first); len(clients[family]) == 0 {
+				return nil, errors.New("the deny list covers all clients of an address family")
+			}
+		}
+		if len(clients[family]) > maxRanges {
+			return nil, errTooManyRanges
+		}
 	}
-	return clients, nil
+	return clients, err
 }
 
 func isDenyList(service *corev1.Service) bool {
@@ -58,58 +74,19 @@ func isDenyList(service *corev1.Service) bool {
 
 var errTooManyRanges = fmt.Errorf("more than %d networks of one address family are needed", maxRanges)
 
-// largestFamily returns the number of networks in the address family that has more of them.
-func largestFamily(networks []netip.Prefix) int {
-	v4 := 0
-	for _, network := range networks {
-		if network.Addr().Is4() {
-			v4++
-		}
+// allExcept turns a deny list into the equivalent allow list for the family of addr. As FIRST-LAST ranges, it has at
+// most one more entry.
+func allExcept(denied []v1alpha1.AddressRange, addr netip.Addr) (allowed []v1alpha1.AddressRange) {
+	for _, gap := range iprange.ParseAll(denied).Outside(addr) {
+		allowed = append(allowed, v1alpha1.AddressRange(gap.String()))
 	}
-	return max(v4, len(networks)-v4)
-}
-
-// allExcept turns a deny list into the equivalent allow list, for each family that the list names.
-func allExcept(denied []netip.Prefix) ([]netip.Prefix, error) {
-	var allowed []netip.Prefix
-	for _, first := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
-		all := netip.PrefixFrom(first, 0)
-		if !slices.ContainsFunc(denied, all.Overlaps) {
-			continue
-		}
-		rest := subtract(nil, all, denied)
-		if len(rest) == 0 {
-			return nil, errors.New("the deny list covers all clients of an address family")
-		}
-		if len(rest) > maxRanges {
-			return nil, errTooManyRanges
-		}
-		allowed = append(allowed, rest...)
-	}
-	return allowed, nil
-}
-
-// subtract appends the parts of a network that no denied network covers. It stops beyond maxRanges.
-func subtract(rest []netip.Prefix, network netip.Prefix, denied []netip.Prefix) []netip.Prefix {
-	denied = slices.DeleteFunc(slices.Clone(denied), func(d netip.Prefix) bool { return !d.Overlaps(network) })
-	if len(denied) == 0 {
-		return append(rest, network)
-	}
-	bits := network.Bits()
-	if len(rest) > maxRanges || slices.ContainsFunc(denied, func(d netip.Prefix) bool { return d.Bits() <= bits }) {
-		return rest
-	}
-	bytes := network.Addr().AsSlice()
-	bytes[bits/8] |= 0x80 >> (bits % 8)
-	upper, _ := netip.AddrFromSlice(bytes)
-	rest = subtract(rest, netip.PrefixFrom(network.Addr(), bits+1), denied)
-	return subtract(rest, netip.PrefixFrom(upper, bits+1), denied)
+	return allowed
 }
 
 // isClosed reports whether the source ranges of a Service admit no client to an address, because they omit its family.
 // A list with a /0, which many charts have by default, is not meant to restrict the other family. Nor is a deny list.
 func isClosed(service *corev1.Service, addr netip.Addr) bool {
-	clients, _ := allowedClients(service)
+	clients, _ := listedNetworks(service)
 	opens := func(network netip.Prefix) bool { return network.Bits() == 0 || network.Addr().Is4() == addr.Is4() }
 	return len(clients) > 0 && !isDenyList(service) && !slices.ContainsFunc(clients, opens)
 }
@@ -150,15 +127,9 @@ func sourceRanges(service *corev1.Service, addr netip.Addr) []v1alpha1.AddressRa
 		return []v1alpha1.AddressRange{"ff02::1"}
 	}
 	clients, _ := allowedClients(service) // A Service with invalid ranges has no VirtualServer.
-	var ranges []v1alpha1.AddressRange
-	for _, network := range clients {
-		if network.Addr().Is4() != addr.Is4() {
-			continue
-		}
-		if network.Bits() == 0 {
-			return nil
-		}
-		ranges = append(ranges, v1alpha1.AddressRange(network.String()))
+	ranges := clients[ipam.FamilyOf(addr)]
+	if slices.Contains(ranges, "0.0.0.0/0") || slices.Contains(ranges, "::/0") {
+		return nil
 	}
 	return ranges
 }
@@ -184,7 +155,7 @@ func sourceRangeProblem(service *corev1.Service, ports int) *ipam.Problem {
 // tooManyRules describes how source ranges times ports exceed their limit, or returns "".
 func tooManyRules(service *corev1.Service, ports int) string {
 	clients, _ := allowedClients(service)
-	if ranges := largestFamily(clients); ranges*ports > maxRangesTimesPorts {
+	if ranges := max(len(clients[ipam.IPv4]), len(clients[ipam.IPv6])); ranges*ports > maxRangesTimesPorts {
 		return fmt.Sprintf("%d loadBalancerSourceRanges times %d ports exceed the limit of %d", ranges, ports, maxRangesTimesPorts)
 	}
 	return ""

@@ -144,3 +144,22 @@ func TestClosedAddressIsHiddenFromKubeProxy(t *testing.T) {
 		})
 	}
 }
+
+func TestLongDenyListFits(t *testing.T) {
+	var denied []string
+	for i := range maxRanges - 1 {
+		denied = append(denied, fmt.Sprintf("10.%d.7.9/32", i), fmt.Sprintf("2001:db8:%x:7::/64", i+1))
+	}
+	s := newFixture(t, "192.0.2.1", "2001:db8::1")
+	s.create(web("web", preferDualStack, annotated(ciliumSourcePolicy, "deny"), from(denied...)))
+	s.settle("web")
+	s.want("web", "192.0.2.1", "2001:db8::1")
+	for i, want := range []v1alpha1.AddressRange{"10.0.7.10-10.1.7.8", "2001:db8:1:8::-2001:db8:2:6:ffff:ffff:ffff:ffff"} {
+		if got := s.servers()[i].Spec.SourceRanges; len(got) != maxRanges || got[1] != want {
+			t.Errorf("got %d ranges, want %d, of which the second is %s: %v", len(got), maxRanges, want, got)
+		}
+	}
+	s.edit("web", from(append(denied, "11.0.0.1/32")...))
+	s.settle("web")
+	s.wantCondition("web", metav1.ConditionFalse, reasonTooLong)
+}
