@@ -47,6 +47,7 @@ const (
 	ReasonNotAnnounced = "NotAnnounced"
 	// ReasonAddressOutsideRange means that the Service keeps a working address that no range offers it anymore.
 	//   - Service AddressReady (True)
+	//   - Event (Service)
 	ReasonAddressOutsideRange = "AddressOutsideRange"
 )
 

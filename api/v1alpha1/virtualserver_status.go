@@ -37,6 +37,13 @@ type VirtualServerStatus struct {
 	// +optional
 	RealServers []RealServerStatus `json:"realServers,omitempty"`
 
+	// forwardingMethods lists the methods in use. Without real servers, it has only spec.forwardingMethod, if that is set.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=8
+	// +kubebuilder:validation:items:MaxLength=16
+	// +optional
+	ForwardingMethods []string `json:"forwardingMethods,omitempty"`
+
 	// egress is set while spec.egress is granted. The active director of the first address writes it.
 	// +optional
 	Egress *EgressStatus `json:"egress,omitempty"`

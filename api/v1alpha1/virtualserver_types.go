@@ -272,8 +272,7 @@ type VirtualServerSpec struct {
 	// passiveDetection controls passive failure detection on TCP ports. With Enabled, a real server
 	// gets no new connections if its clients' handshakes and a probe fail. It does not cover port ranges,
 	// persistence across ports, the scheduler dh, sh without Fallback, or servers that never answer probes
-	// of their own address. Defaults to the DirectorPool's passiveDetection. For a Service, set it in the
-	// Service's VirtualServer.
+	// of their own address. Defaults to the DirectorPool's passiveDetection.
 	// +optional
 	PassiveDetection PassiveDetection `json:"passiveDetection,omitempty"`
 

@@ -1984,6 +1984,11 @@ func (in *VirtualServerStatus) DeepCopyInto(out *VirtualServerStatus) {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}
 	}
+	if in.ForwardingMethods != nil {
+		in, out := &in.ForwardingMethods, &out.ForwardingMethods
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.Egress != nil {
 		in, out := &in.Egress, &out.Egress
 		*out = new(EgressStatus)

@@ -62,7 +62,7 @@ func TestReporterApplyOmitsAddresses(t *testing.T) {
 		t.Error("the apply takes ownership of the spec")
 	}
 	status, _ := apply.Object["status"].(map[string]any)
-	if _, has := status["addresses"]; has || len(status) != 5 {
+	if _, has := status["addresses"]; has || len(status) != 6 {
 		t.Errorf("status = %v", status)
 	}
 	var back v1alpha1.VirtualServer

@@ -118,6 +118,7 @@ func VirtualServer(in Outcome) v1alpha1.VirtualServerStatus {
 		Addresses:          addressStatuses(in),
 		RealServerCounts:   &counts,
 		RealServers:        worstServers(in, servers),
+		ForwardingMethods:  methodsOf(in),
 	}
 	status.Display = display(in, counts)
 	return status

@@ -130,6 +130,8 @@ func TestHealthyVirtualServerStatus(t *testing.T) {
 			{Address: "192.168.11.138", Weight: 2, State: "Up", Since: at(noon.Add(-time.Hour))},
 		},
 		Display: &v1alpha1.VirtualServerDisplay{Addresses: "192.168.11.200", Ports: "80/TCP", Methods: "DR", RealServers: "2/2", Directors: "node-a"},
+
+		ForwardingMethods: []string{"DR"},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("status (-want +got):\n%s", diff)

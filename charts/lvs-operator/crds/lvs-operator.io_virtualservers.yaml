@@ -972,8 +972,7 @@ spec:
                   passiveDetection controls passive failure detection on TCP ports. With Enabled, a real server
                   gets no new connections if its clients' handshakes and a probe fail. It does not cover port ranges,
                   persistence across ports, the scheduler dh, sh without Fallback, or servers that never answer probes
-                  of their own address. Defaults to the DirectorPool's passiveDetection. For a Service, set it in the
-                  Service's VirtualServer.
+                  of their own address. Defaults to the DirectorPool's passiveDetection.
                 enum:
                 - Enabled
                 - Disabled
@@ -1717,6 +1716,15 @@ spec:
                     minLength: 1
                     type: string
                 type: object
+              forwardingMethods:
+                description: forwardingMethods lists the methods in use. Without real
+                  servers, it has only spec.forwardingMethod, if that is set.
+                items:
+                  maxLength: 16
+                  type: string
+                maxItems: 8
+                type: array
+                x-kubernetes-list-type: atomic
               observedGeneration:
                 description: observedGeneration is the generation of the spec that
                   this status describes.
