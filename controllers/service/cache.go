@@ -2,6 +2,7 @@ package service
 
 import (
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -12,7 +13,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
-	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
+	"github.com/lvs-operator/lvs-operator/controllers/service/forwarding"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
 	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
@@ -109,7 +110,7 @@ func trimServer(vs *v1alpha1.VirtualServer) {
 	kept := identity(&vs.ObjectMeta)
 	kept.Labels = pick(vs.Labels, v1alpha1.LabelService)
 	annotations := pick(vs.Annotations,
-		annotationScheduler, v1alpha1.AnnotationDeclaredFields, internalclients.Annotation, v1alpha1.AnnotationTrafficPolicy)
+		annotationScheduler, v1alpha1.AnnotationDeclaredFields, forwarding.Annotation, v1alpha1.AnnotationTrafficPolicy)
 	if len(annotations) > 0 {
 		kept.Annotations = annotations
 	}
@@ -117,7 +118,11 @@ func trimServer(vs *v1alpha1.VirtualServer) {
 		kept.OwnerReferences = []metav1.OwnerReference{*owner}
 	}
 	vs.ObjectMeta = kept
-	// Package internalclients needs to know only whether these fields are set.
+	if display := vs.Status.Display; len(vs.Status.ForwardingMethods) == 0 && display != nil && display.Methods != "" {
+		// During an upgrade, directors of 0.9.0 write only the column. Missing direct routing there would end connections later.
+		vs.Status.ForwardingMethods = strings.Split(display.Methods, ",")
+	}
+	// Package forwarding needs to know only whether these fields are set.
 	if len(vs.Spec.HealthChecks) > 0 {
 		vs.Spec.HealthChecks = []v1alpha1.HealthCheck{{}}
 	}

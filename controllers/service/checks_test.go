@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -11,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
+	"github.com/lvs-operator/lvs-operator/controllers/service/forwarding"
 )
 
 const primaryCheck = "healthChecks: [{type: HTTP, port: 8008, http: {path: /primary}}]"
@@ -31,8 +32,8 @@ func (c *creations) Create(ctx context.Context, object client.Object, options ..
 }
 
 func TestChecksTakePrecedenceOverLocal(t *testing.T) {
-	for mode, want := range map[internalclients.Mode]corev1.LoadBalancerIPMode{
-		internalclients.Directors: byDirectors, internalclients.Auto: byDirectors, internalclients.ClusterProxy: byKubeProxy,
+	for mode, want := range map[forwarding.Mode]corev1.LoadBalancerIPMode{
+		forwarding.Directors: byDirectors, forwarding.Auto: byDirectors, forwarding.ClusterProxy: byKubeProxy,
 	} {
 		t.Run(string(mode), func(t *testing.T) {
 			s := newFixture(t, "192.0.2.0/24")
@@ -92,9 +93,9 @@ func TestSchedulerOfCheckedServiceFollowsItsPods(t *testing.T) {
 	for i, step := range []struct {
 		methods string
 		want    v1alpha1.Scheduler
-	}{{"", "mh"}, {"Node", "mh"}, {"DR,Node", "wrr"}, {"", "wrr"}, {"DR", "wrr"}, {"Node", "mh"}} {
+	}{{"", "mh"}, {"Node", "mh"}, {"DR Node", "wrr"}, {"", "wrr"}, {"DR", "wrr"}, {"Node", "mh"}} {
 		vs := &s.servers()[0]
-		vs.Status.Display = &v1alpha1.VirtualServerDisplay{Methods: step.methods}
+		vs.Status.ForwardingMethods = strings.Fields(step.methods)
 		if err := s.api.Status().Update(t.Context(), vs); err != nil {
 			t.Fatal(err)
 		}

@@ -15,97 +15,52 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/service/annotation"
 	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
-	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
+	"github.com/lvs-operator/lvs-operator/controllers/service/forwarding"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
-// Nodes can forward connections only to pods whose replies they see. Any other Service is left to
-// the cluster's service proxy, as other load balancers do with all Services.
-
-// whyProxied returns why the connections of a Service must be left to the cluster's service proxy,
-// whatever the default method is, or "".
-func (c *Controller) whyProxied(ctx context.Context, service *corev1.Service) (string, error) {
-	if !c.manages(service) {
-		return "", nil
-	}
-	method, _ := methodOf(service)
-	if method == v1alpha1.ForwardingMethodClusterProxy {
-		return "an annotation of the Service requests it", nil
-	}
-	if method != "" {
-		return "", nil
-	}
+// readForwarding adds the inputs of forwarding.Decide that all addresses of the view's Service share.
+func (c *Controller) readForwarding(ctx context.Context, view *serviceView, directors []v1alpha1.Director) error {
+	service := view.service
 	settings, err := cilium.Settings(ctx, c.Client)
 	if err != nil {
-		return "", err
+		return err
 	}
-	if problem := cilium.Bypasses(settings); problem != "" {
-		return problem, nil
+	var endpoints discoveryv1.EndpointSliceList
+	ofService := client.MatchingFields{serviceIndex: service.Name}
+	if err := c.Client.List(ctx, &endpoints, client.InNamespace(service.Namespace), ofService, client.UnsafeDisableDeepCopy); err != nil {
+		return fmt.Errorf("listing the endpoints of Service %s: %w", view.name, err)
 	}
-	// Cilium handles either all clients of an address or none. A Local Service would stop working.
-	if c.InternalClients == internalclients.ClusterProxy && cilium.ReplacesProxy(settings) && !isLocal(service) {
-		return "services.internalClients is ClusterProxy, and Cilium cannot handle only the clients inside the cluster", nil
+	view.facts = endpointFacts(service, endpoints.Items, c.Nodes)
+	view.inputs = forwarding.Inputs{
+		DefaultMethod: c.DefaultMethod, Mode: c.InternalClients, NonPod: view.facts.NonPod,
+		CiliumProblem: cilium.Bypasses(settings), CiliumReplacesProxy: cilium.ReplacesProxy(settings), ProxyUsesRules: kubeProxyUsesRules(directors),
 	}
-	var all discoveryv1.EndpointSliceList
-	if err := c.Client.List(ctx, &all, client.InNamespace(service.Namespace), client.MatchingFields{serviceIndex: service.Name}); err != nil {
-		return "", fmt.Errorf("listing the endpoints of Service %s/%s: %w", service.Namespace, service.Name, err)
-	}
-	for i := range all.Items {
-		if others := nonPodEndpoints(&all.Items[i]); len(others) > 0 {
-			return fmt.Sprintf("its endpoint %s is not a pod in its namespace", others[0]), nil
-		}
-	}
-	return "", nil
+	return nil
 }
 
-// proxiesByDefault reports whether the manager's default method decides about the Service, because neither an
-// annotation nor whyProxied does.
-func (view *serviceView) proxiesByDefault() bool {
-	method, _ := methodOf(view.service)
-	return view.defaultMethod == v1alpha1.ForwardingMethodClusterProxy && method == "" && view.proxyReason == ""
-}
-
-// whyDirectors returns why the directors must forward an address although the default method is ClusterProxy, or "".
-// Port ranges are no reason, because the manager chose them and can list the ports instead.
-func (view *serviceView) whyDirectors(addr netip.Addr) string {
-	egress, _ := annotation.Egress(view.service, nil)
-	switch {
-	case isLocal(view.service):
-		return "the Service has externalTrafficPolicy Local"
-	case egress != nil:
-		return "the Service has the annotation " + v1alpha1.AnnotationEgress
-	case balancing.Declares(view.service):
-		return "the Service has the annotation " + v1alpha1.AnnotationBalancing
-	}
-	if stored := view.servers[addr]; stored != nil {
-		if setting := internalclients.DirectorSetting(&stored.Spec); setting != "" {
-			return fmt.Sprintf("VirtualServer %s sets %s", stored.Name, setting)
-		}
-	}
-	return ""
-}
-
-// delegates reports whether all connections to an address are left to the cluster's service proxy.
-func (view *serviceView) delegates(addr netip.Addr) bool {
-	byDefault := view.proxiesByDefault() && view.whyDirectors(addr) == ""
-	return byDefault || view.proxyReason != ""
+// decide returns who forwards an address in a pool. stored is nil for a new VirtualServer.
+func (view *serviceView) decide(pool string, stored *v1alpha1.VirtualServer) forwarding.Decision {
+	in, service := view.inputs, view.service
+	networks, _ := listedNetworks(service)
+	egress, _ := annotation.Egress(service, nil)
+	unguarded, exists := view.unguardedPools[pool]
+	in.Method, _ = methodOf(service)
+	in.Local, in.SourceRanges, in.Egress, in.Balancing = isLocal(service), len(networks) > 0, egress != nil, balancing.Declares(service)
+	in.Guarded, in.Stored = exists && !unguarded, stored
+	return forwarding.Decide(in)
 }
 
 // forwardingNotes explains, for the Service's condition, who forwards the addresses if that is not simply the directors.
 func (view *serviceView) forwardingNotes(addrs []netip.Addr) (notes []string) {
-	const delegated = "connections are left to the cluster's service proxy, which may hide client addresses, because "
-	if view.proxyReason != "" {
-		return []string{delegated + view.proxyReason}
-	}
-	if !view.proxiesByDefault() {
-		return nil
-	}
 	for _, addr := range addrs {
-		if why := view.whyDirectors(addr); why != "" {
-			notes = append(notes, "the directors forward connections although services.forwardingMethod is ClusterProxy, because "+why)
-		} else {
-			notes = append(notes, delegated+"services.forwardingMethod is ClusterProxy")
+		// The pool affects only the internal clients.
+		switch d := view.decide("", view.servers[addr]); {
+		case d.Method == v1alpha1.ForwardingMethodClusterProxy:
+			notes = append(notes, "connections are left to the cluster's service proxy, which may hide client addresses, because "+d.Reason)
+		case d.Reason != "":
+			notes = append(notes, "the directors forward connections although services.forwardingMethod is ClusterProxy, because "+d.Reason)
 		}
 	}
 	return slices.Compact(notes)
@@ -166,12 +121,12 @@ var methods = []v1alpha1.ForwardingMethod{v1alpha1.ForwardingMethodDR, v1alpha1.
 // forwardingProblems returns the problems with the forwarding method of a Service.
 func (view *serviceView) forwardingProblems() []ipam.Problem {
 	_, valid := methodOf(view.service)
-	switch {
+	switch d := view.decide("", nil); {
 	case !valid:
 		return []ipam.Problem{{Reason: v1alpha1.ReasonInvalid, Message: fmt.Sprintf(
 			"the annotation %s is %q, but must be DR, Node or ClusterProxy", v1alpha1.AnnotationForwardingMethod, view.service.Annotations[v1alpha1.AnnotationForwardingMethod])}}
-	case view.proxyReason != "" && isLocal(view.service):
-		message := "connections are left to the cluster's service proxy because " + view.proxyReason +
+	case d.Method == v1alpha1.ForwardingMethodClusterProxy && isLocal(view.service):
+		message := "connections are left to the cluster's service proxy because " + d.Reason +
 			"; with externalTrafficPolicy Local, that works only while the active director's node has an endpoint: use Cluster"
 		return []ipam.Problem{{Reason: v1alpha1.ReasonTrafficPolicyLocal, Message: message}}
 	default:

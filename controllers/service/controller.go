@@ -27,7 +27,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/service/annotation"
 	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
-	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
+	"github.com/lvs-operator/lvs-operator/controllers/service/forwarding"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
@@ -42,7 +42,7 @@ type Controller struct {
 	// ExtraClasses are additional values of loadBalancerClass that the controller handles.
 	ExtraClasses []string
 	// InternalClients selects the Services whose clients inside the cluster are left to its service proxy.
-	InternalClients internalclients.Mode
+	InternalClients forwarding.Mode
 	// DefaultMethod is empty, or ClusterProxy to leave all Services that need no feature of the directors to that proxy.
 	DefaultMethod v1alpha1.ForwardingMethod
 	// FollowRanges replaces an automatically assigned address that has left all ranges.
@@ -177,15 +177,11 @@ type serviceView struct {
 	servers map[netip.Addr]*v1alpha1.VirtualServer
 	// live is set if the objects were read from the API server, bypassing the cache.
 	live bool
-	// proxyReason is why connections must be left to the cluster's service proxy, or empty.
-	proxyReason string
-	// defaultMethod is the controller's DefaultMethod.
-	defaultMethod v1alpha1.ForwardingMethod
-	// proxyPools are the pools in which that proxy handles only the clients inside the cluster.
-	proxyPools map[string]bool
-	// internalClients is the controller's mode. With Auto, a VirtualServer in proxyPools may still need the directors.
-	internalClients internalclients.Mode
-	// unguardedPools cannot forward port ranges.
+	// inputs are the parts of forwarding.Inputs that come from outside the Service and its VirtualServers.
+	inputs forwarding.Inputs
+	// facts determine what the Service may declare.
+	facts balancing.Facts
+	// unguardedPools has an entry for each pool, which is true if the pool disables the guard.
 	unguardedPools map[string]bool
 	// spreadingPools use the scheduler mh.
 	spreadingPools map[string]bool
@@ -197,9 +193,7 @@ type serviceView struct {
 
 // read reads a Service, and the VirtualServers in its namespace that match filter.
 func (c *Controller) read(ctx context.Context, reader client.Reader, name types.NamespacedName, filter client.ListOption) (*serviceView, error) {
-	view := &serviceView{
-		name: name, servers: map[netip.Addr]*v1alpha1.VirtualServer{}, internalClients: c.InternalClients, defaultMethod: c.DefaultMethod,
-	}
+	view := &serviceView{name: name, servers: map[netip.Addr]*v1alpha1.VirtualServer{}}
 	var service corev1.Service
 	err := reader.Get(ctx, name, &service)
 	if client.IgnoreNotFound(err) != nil {
@@ -207,11 +201,10 @@ func (c *Controller) read(ctx context.Context, reader client.Reader, name types.
 	}
 	if err == nil {
 		view.service = &service
-		if err := c.readPools(ctx, view); err != nil {
-			return nil, err
-		}
 	}
-	if err := view.readBalancing(ctx, c); err != nil {
+	if view.service == nil || !c.manages(view.service) {
+		c.declarations.Forget(name)
+	} else if err := c.readCluster(ctx, view); err != nil {
 		return nil, err
 	}
 	var servers v1alpha1.VirtualServerList
@@ -226,19 +219,22 @@ func (c *Controller) read(ctx context.Context, reader client.Reader, name types.
 	return view, nil
 }
 
-// readPools adds how each pool would forward the view's Service.
-func (c *Controller) readPools(ctx context.Context, view *serviceView) (err error) {
-	if view.proxyPools, err = c.internalProxyPools(ctx, view.service); err != nil {
+// readCluster adds what the VirtualServers of a managed Service depend on.
+func (c *Controller) readCluster(ctx context.Context, view *serviceView) error {
+	var pools v1alpha1.DirectorPoolList
+	var directors v1alpha1.DirectorList
+	for _, list := range []client.ObjectList{&pools, &directors} {
+		if err := c.Client.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
+			return fmt.Errorf("listing DirectorPools and Directors: %w", err)
+		}
+	}
+	if err := c.readForwarding(ctx, view, directors.Items); err != nil {
 		return err
 	}
-	if view.unguardedPools, err = unguardedPools(ctx, c.Client); err != nil {
-		return err
-	}
-	if view.spreadingPools, err = spreadingPools(ctx, c.Client); err != nil {
-		return err
-	}
-	view.proxyReason, err = c.whyProxied(ctx, view.service)
-	return err
+	view.unguardedPools, view.spreadingPools = unguardedPools(pools.Items), spreadingPools(pools.Items, directors.Items)
+	view.facts.Unguarded, view.facts.MissingModules = view.unguardedPools, missingModules(directors.Items)
+	view.balancing = c.declarations.Read(view.service, view.facts)
+	return nil
 }
 
 // readLive is like read, but bypasses the cache, and refreshes the Service's AddressClaims too.
@@ -280,7 +276,7 @@ func (view *serviceView) state(c *Controller) ipam.State {
 		}
 	}
 	if state.Service != nil {
-		view.problems = slices.Concat(view.problems, view.forwardingProblems(), view.closedProblems(), view.externalIPProblems())
+		view.problems = slices.Concat(view.problems, view.forwardingProblems(), view.closedProblems(), view.denialGaps(), view.externalIPProblems())
 		state.SkipRecord = c.recordIsContested(view)
 		if state.SkipRecord {
 			view.problems = append(view.problems, contestedRecord())

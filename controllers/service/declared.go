@@ -12,37 +12,11 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 )
-
-// readBalancing adds the balancing that the view's Service declares, if the controller manages it.
-func (view *serviceView) readBalancing(ctx context.Context, c *Controller) error {
-	if view.service == nil || !c.manages(view.service) {
-		c.declarations.Forget(view.name)
-		return nil
-	}
-	var facts balancing.Facts
-	if balancing.Declares(view.service) {
-		var endpoints discoveryv1.EndpointSliceList
-		var directors v1alpha1.DirectorList
-		ofService := client.MatchingFields{serviceIndex: view.name.Name}
-		if err := c.Client.List(ctx, &endpoints, client.InNamespace(view.name.Namespace), ofService, client.UnsafeDisableDeepCopy); err != nil {
-			return fmt.Errorf("listing the endpoints of Service %s: %w", view.name, err)
-		}
-		if err := c.Client.List(ctx, &directors, client.UnsafeDisableDeepCopy); err != nil {
-			return fmt.Errorf("reading the directors' kernel modules: %w", err)
-		}
-		facts = endpointFacts(view.service, endpoints.Items, c.Nodes)
-		facts.Unguarded = view.unguardedPools
-		facts.MissingModules = missingModules(directors.Items)
-	}
-	view.balancing = c.declarations.Read(view.service, facts)
-	return nil
-}
 
 // endpointFacts finds the endpoints at which a health check could reach more than the Service's pods.
 func endpointFacts(service *corev1.Service, all []discoveryv1.EndpointSlice, nodes *snapshot.NodeStore) (facts balancing.Facts) {

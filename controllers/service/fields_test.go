@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
+	"github.com/lvs-operator/lvs-operator/controllers/service/forwarding"
 	"github.com/lvs-operator/lvs-operator/hack/fields"
 )
 
@@ -65,9 +65,9 @@ func TestEveryAnnotationReachesItsVirtualServer(t *testing.T) {
 		case example.elsewhere:
 		case cmp.Equal(plain.Spec, annotated.Spec):
 			t.Errorf("%s has no effect: read it in desiredServer in controllers/service/virtualserver.go", name)
-		case !example.worksWithKubeProxy && internalclients.DirectorSetting(&annotated.Spec) == "":
+		case !example.worksWithKubeProxy && forwarding.DirectorSetting(&annotated.Spec) == "":
 			t.Errorf("a Service with %s may be left to kube-proxy: add its setting to DirectorSetting in "+
-				"controllers/service/internalclients/internalclients.go, or set worksWithKubeProxy", name)
+				"controllers/service/forwarding/stored.go, or set worksWithKubeProxy", name)
 		}
 	}
 }

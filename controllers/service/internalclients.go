@@ -1,28 +1,16 @@
 package service
 
 import (
-	"context"
-	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
-	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
-	"github.com/lvs-operator/lvs-operator/internal/cilium"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
-
-// A pod that reaches a VIP through a director is masqueraded by its network plugin, but
-// externalTrafficPolicy Local promises to preserve the pod's address, as kube-proxy does. So
-// kube-proxy handles the internal clients of such a Service, wherever it can know the VIP without
-// affecting external clients, unless the Service has health checks. In the mode ClusterProxy it does so
-// for every Service, so that network policies see a connection from pod to pod. In the mode Auto,
-// package internalclients decides about the remaining Services.
 
 // ipMode returns VIP if the cluster's service proxy must handle an address, and Proxy if it must
 // ignore it.
@@ -37,70 +25,21 @@ func (view *serviceView) ipMode(addr netip.Addr) corev1.LoadBalancerIPMode {
 	return corev1.LoadBalancerIPModeProxy
 }
 
-// internalProxyPools returns the pools in which kube-proxy may handle the internal clients of a
-// Service.
-func (c *Controller) internalProxyPools(ctx context.Context, service *corev1.Service) (map[string]bool, error) {
-	proxyPools := map[string]bool{}
-	method, _ := methodOf(service)
-	// With source ranges, kube-proxy drops the packets that directors relay after a takeover.
-	clients, _ := allowedClients(service)
-	prefersProxy := isLocal(service) || c.InternalClients == internalclients.Auto
-	wanted := prefersProxy && method == "" && len(clients) == 0
-	if c.InternalClients == internalclients.ClusterProxy {
-		wanted = method != v1alpha1.ForwardingMethodDR
-	}
-	if !c.manages(service) || !wanted {
-		return proxyPools, nil
-	}
-	settings, err := cilium.Settings(ctx, c.Client)
-	if err != nil || cilium.ReplacesProxy(settings) {
-		return proxyPools, err
-	}
-	var directors v1alpha1.DirectorList
-	var pools v1alpha1.DirectorPoolList
-	for _, list := range []client.ObjectList{&directors, &pools} {
-		if err := c.Client.List(ctx, list); err != nil {
-			return nil, fmt.Errorf("reading the mode of kube-proxy: %w", err)
+// denialGaps warns about each address whose deniedSources do not apply inside the cluster.
+func (view *serviceView) denialGaps() (problems []ipam.Problem) {
+	for _, addr := range slices.SortedFunc(maps.Keys(view.servers), netip.Addr.Compare) {
+		spec := &view.servers[addr].Spec
+		if len(spec.DeniedSources) == 0 || view.ipMode(addr) != corev1.LoadBalancerIPModeVIP {
+			continue
 		}
-	}
-	if kubeProxyUsesRules(directors.Items) {
-		for i := range pools.Items {
-			// The guard keeps external clients away from kube-proxy.
-			proxyPools[pools.Items[i].Name] = pools.Items[i].Spec.Guard != v1alpha1.GuardDisabled
+		setting := "services.internalClients"
+		if spec.ForwardingMethod == v1alpha1.ForwardingMethodClusterProxy {
+			setting = "the forwarding method"
 		}
+		problems = append(problems, warningf("deniedSources does not stop clients inside the cluster from reaching %s, "+
+			"because %s is ClusterProxy; use a NetworkPolicy for them", addr, setting))
 	}
-	return proxyPools, nil
-}
-
-// setInternalClients completes the desired VirtualServer in one of view.proxyPools. stored is nil for a new one.
-func (view *serviceView) setInternalClients(desired, stored *v1alpha1.VirtualServer) {
-	switch {
-	case isLocal(view.service) && view.internalClients != internalclients.ClusterProxy && view.mayHaveChecks(stored):
-		// kube-proxy would send connections to ready pods that fail the checks.
-	case isLocal(view.service):
-		desired.Spec.InternalClients = v1alpha1.InternalClientsClusterProxy
-	case view.internalClients == internalclients.Auto:
-		decision := internalclients.Decide(stored)
-		if decision.Proxy {
-			desired.Spec.InternalClients = v1alpha1.InternalClientsClusterProxy
-		}
-		if decision.Record != "" {
-			metav1.SetMetaDataAnnotation(&desired.ObjectMeta, internalclients.Annotation, decision.Record)
-		}
-	default:
-		desired.Spec.InternalClients = v1alpha1.InternalClientsClusterProxy
-		// kube-proxy would divert a directly routed packet that passes a node's bridge to any pod.
-		desired.Spec.ForwardingMethod = v1alpha1.ForwardingMethodNode
-	}
-}
-
-// mayHaveChecks reports whether a stored VirtualServer has declared or edited health checks. Only its first write shows
-// which declared settings are accepted, so until then any declaration counts. stored is nil for a new one.
-func (view *serviceView) mayHaveChecks(stored *v1alpha1.VirtualServer) bool {
-	if stored == nil {
-		return balancing.Declares(view.service)
-	}
-	return len(stored.Spec.HealthChecks) > 0
+	return problems
 }
 
 func isLocal(service *corev1.Service) bool {

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -8,7 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
+	"github.com/lvs-operator/lvs-operator/controllers/service/forwarding"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
 )
 
@@ -20,7 +21,7 @@ const (
 // newAutoFixture has a director beside kube-proxy in iptables mode.
 func newAutoFixture(t *testing.T, objects ...client.Object) *fixture {
 	s := newFixture(t, "192.0.2.0/24")
-	s.controller.InternalClients = internalclients.Auto
+	s.controller.InternalClients = forwarding.Auto
 	s.create(append(directorsWith(v1alpha1.KubeProxyIPTables), objects...)...)
 	s.settle("web")
 	return s
@@ -32,9 +33,10 @@ func (s *fixture) wantAuto(mode corev1.LoadBalancerIPMode) {
 	method, _ := methodOf(s.service("web"))
 	s.wantMethod(method, mode)
 	vs := &s.servers()[0]
-	want := internalclients.Decide(vs)
+	in := forwarding.Inputs{Mode: forwarding.Auto, ProxyUsesRules: true, Guarded: true, Stored: vs}
+	want := forwarding.Decide(in)
 	trimServer(vs)
-	if got := internalclients.Decide(vs); got != want {
+	if got := forwarding.Decide(in); got != want {
 		s.t.Errorf("the cached VirtualServer leads to %+v, want %+v", got, want)
 	}
 }
@@ -100,6 +102,8 @@ func TestAutoFollowsEdits(t *testing.T) {
 		`"podSelector":{}`:                           byDirectors,
 		`"sorryServer":{"address":"192.0.2.9"}`:      byDirectors,
 		`"connectionLimit":{"perSecond":9}`:          byDirectors,
+		`"deniedSources":["10.1.2.3"]`:               byDirectors,
+		`"quorum":{"minimumWeight":2}`:               byKubeProxy,
 		`"slowStart":{"duration":"1m"}`:              byDirectors,
 		`"passiveDetection":"Enabled"`:               byDirectors,
 		`"onNodeFailure":"Remove"`:                   byDirectors,
@@ -126,14 +130,14 @@ func TestAutoOutlastsPods(t *testing.T) {
 		"routed":      {"Node", v1alpha1.ObservedUp, 1, byKubeProxy},
 		"terminating": {"Node", v1alpha1.ObservedDraining, 0, byKubeProxy},
 		"weighted":    {"Node", v1alpha1.ObservedUp, 2, byDirectors},
-		"on the LAN":  {"DR,Node", v1alpha1.ObservedUp, 1, byDirectors},
+		"on the LAN":  {"DR Node", v1alpha1.ObservedUp, 1, byDirectors},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newAutoFixture(t, web("web"))
 			report := func(methods string, pods ...v1alpha1.RealServerStatus) {
 				vs := &s.servers()[0]
 				vs.Status.ObservedGeneration = vs.Generation
-				vs.Status.Display = &v1alpha1.VirtualServerDisplay{Methods: methods}
+				vs.Status.ForwardingMethods = strings.Fields(methods)
 				vs.Status.RealServers = pods
 				if err := s.api.Status().Update(t.Context(), vs); err != nil {
 					t.Fatal(err)
@@ -144,11 +148,20 @@ func TestAutoOutlastsPods(t *testing.T) {
 
 			report("")
 			s.restart()
-			s.controller.InternalClients = internalclients.Auto
+			s.controller.InternalClients = forwarding.Auto
 			s.wantAuto(tc.want)
 
 			s.patch(&s.servers()[0], `{"metadata":{"annotations":null}}`)
 			s.wantAuto(byKubeProxy)
 		})
+	}
+}
+
+func TestDirectRoutingIsFoundInTheStatusOfVersion090(t *testing.T) {
+	vs := &newAutoFixture(t, web("web")).servers()[0]
+	vs.Status.Display = &v1alpha1.VirtualServerDisplay{Methods: "DR,Node"}
+	trimServer(vs)
+	if !forwarding.ReportsDirectRouting(vs) {
+		t.Errorf("the cached status has the methods %q", vs.Status.ForwardingMethods)
 	}
 }

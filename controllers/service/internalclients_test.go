@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
+	"github.com/lvs-operator/lvs-operator/controllers/service/forwarding"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
 )
 
@@ -122,7 +122,7 @@ func TestProxyInternalClients(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newFixture(t, "192.0.2.0/24")
-			s.controller.InternalClients = internalclients.ClusterProxy
+			s.controller.InternalClients = forwarding.ClusterProxy
 			s.create(append(tc.others, tc.service)...)
 			s.wantMethod(tc.method, tc.mode)
 		})

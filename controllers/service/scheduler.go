@@ -2,16 +2,13 @@ package service
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"slices"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/service/balancing"
+	"github.com/lvs-operator/lvs-operator/controllers/service/forwarding"
 )
 
 // annotationScheduler on a generated VirtualServer records the scheduler that the manager chose,
@@ -19,24 +16,17 @@ import (
 const annotationScheduler = "lvs-operator.io/default-scheduler"
 
 // spreadingPools returns the pools whose Services get mh, so that routers can use all directors.
-func spreadingPools(ctx context.Context, reader client.Reader) (map[string]bool, error) {
-	var pools v1alpha1.DirectorPoolList
-	var directors v1alpha1.DirectorList
-	for _, list := range []client.ObjectList{&pools, &directors} {
-		if err := reader.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
-			return nil, fmt.Errorf("choosing a scheduler: %w", err)
-		}
-	}
+func spreadingPools(pools []v1alpha1.DirectorPool, directors []v1alpha1.Director) map[string]bool {
 	spreading := map[string]bool{}
-	for i := range pools.Items {
-		spreading[pools.Items[i].Name] = pools.Items[i].Spec.BGP != nil
+	for i := range pools {
+		spreading[pools[i].Name] = pools[i].Spec.BGP != nil
 	}
-	for i := range directors.Items {
-		if rulesOutMaglev(&directors.Items[i]) {
-			delete(spreading, directors.Items[i].Spec.DirectorPoolName)
+	for i := range directors {
+		if rulesOutMaglev(&directors[i]) {
+			delete(spreading, directors[i].Spec.DirectorPoolName)
 		}
 	}
-	return spreading, nil
+	return spreading
 }
 
 // rulesOutMaglev reports whether a director lacks mh, or runs beside kube-proxy in ipvs mode, where
@@ -51,18 +41,20 @@ func rulesOutMaglev(director *v1alpha1.Director) bool {
 func (view *serviceView) needsRemoval(desired, stored *v1alpha1.VirtualServer) bool {
 	hasConnections := slices.ContainsFunc(desired.Spec.Ports, func(p v1alpha1.Port) bool { return p.Protocol != v1alpha1.ProtocolUDP })
 	quiesces := stored != nil && stored.Spec.OnFailure == v1alpha1.OnFailureQuiesce
-	if !view.mayHaveChecks(stored) || !hasConnections || quiesces {
+	// Only the first write shows which declared settings are accepted, so until then any declaration counts.
+	mayHaveChecks := stored == nil && balancing.Declares(view.service) || stored != nil && len(stored.Spec.HealthChecks) > 0
+	if !mayHaveChecks || !hasConnections || quiesces {
 		return false
 	}
 	// Direct routing has no agent in the path.
 	switch method := desired.Spec.ForwardingMethod; {
 	case method != "" || stored == nil:
 		return method == v1alpha1.ForwardingMethodDR
-	case stored.Status.Display == nil || stored.Status.Display.Methods == "":
+	case len(stored.Status.ForwardingMethods) == 0:
 		// The pods determine the method. Without any, the previous choice stays, because a change can end connections.
 		return stored.Annotations[annotationScheduler] == ""
 	default:
-		return slices.Contains(strings.Split(stored.Status.Display.Methods, ","), string(v1alpha1.ForwardingMethodDR))
+		return forwarding.ReportsDirectRouting(stored)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
+	"github.com/lvs-operator/lvs-operator/controllers/service/forwarding"
 )
 
 func TestSourceRangesReachVirtualServer(t *testing.T) {
@@ -122,7 +122,7 @@ func TestOmittedFamilyIsReportedByItsEffect(t *testing.T) {
 // kube-proxy leaves an omitted family open, so it must not handle that address.
 func TestClosedAddressIsHiddenFromKubeProxy(t *testing.T) {
 	for name, configure := range map[string]func(*Controller, *corev1.Service){
-		"internal clients": func(c *Controller, _ *corev1.Service) { c.InternalClients = internalclients.ClusterProxy },
+		"internal clients": func(c *Controller, _ *corev1.Service) { c.InternalClients = forwarding.ClusterProxy },
 		"default method":   func(c *Controller, _ *corev1.Service) { c.DefaultMethod = v1alpha1.ForwardingMethodClusterProxy },
 		"annotation": func(_ *Controller, s *corev1.Service) {
 			s.Annotations[v1alpha1.AnnotationForwardingMethod] = "ClusterProxy"

@@ -14,7 +14,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/service/annotation"
-	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
+	"github.com/lvs-operator/lvs-operator/controllers/service/forwarding"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
@@ -60,11 +60,10 @@ func (view *serviceView) desiredServer(addr netip.Addr, pool string, ports []ipa
 		}
 		vs.Spec.Persistence = &v1alpha1.Persistence{Timeout: metav1.Duration{Duration: timeout}, IPv4PrefixLength: 32, IPv6PrefixLength: 128}
 	}
-	vs.Spec.ForwardingMethod, _ = methodOf(service)
-	if view.delegates(addr) {
-		vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodClusterProxy
-	} else if view.proxyPools[pool] {
-		view.setInternalClients(vs, view.servers[addr])
+	decided := view.decide(pool, view.servers[addr])
+	vs.Spec.ForwardingMethod, vs.Spec.InternalClients = decided.Method, decided.InternalClients
+	if decided.Record != "" {
+		vs.Annotations[forwarding.Annotation] = decided.Record
 	}
 	if view.spreadingPools[pool] && !view.needsRemoval(vs, view.servers[addr]) {
 		spread(vs)
@@ -94,7 +93,7 @@ func update(vs, desired *v1alpha1.VirtualServer) (differs bool) {
 	vs.Spec.SourceRanges = desired.Spec.SourceRanges
 	vs.Spec.ForwardingMethod = desired.Spec.ForwardingMethod
 	vs.Spec.InternalClients = desired.Spec.InternalClients
-	for _, name := range []string{internalclients.Annotation, v1alpha1.AnnotationTrafficPolicy} {
+	for _, name := range []string{forwarding.Annotation, v1alpha1.AnnotationTrafficPolicy} {
 		if value, found := desired.Annotations[name]; found {
 			metav1.SetMetaDataAnnotation(&vs.ObjectMeta, name, value)
 		}

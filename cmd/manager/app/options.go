@@ -18,7 +18,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/service"
-	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
+	"github.com/lvs-operator/lvs-operator/controllers/service/forwarding"
 	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
@@ -29,7 +29,7 @@ type options struct {
 	flags                  *pflag.FlagSet
 	namespace, kubeconfig  string
 	controlPlane           netip.AddrPort
-	internalClients        internalclients.Mode
+	internalClients        forwarding.Mode
 	forwardingMethod       v1alpha1.ForwardingMethod
 	withoutClass           bool
 	followRanges           bool
@@ -57,7 +57,7 @@ func parse(args []string) (options, error) {
 		"additional loadBalancerClass values to handle, such as the class of a load balancer that this one replaces")
 	f.StringSliceVar(&o.dialects, "read-annotations", service.Dialects(),
 		"other load balancers whose Service annotations apply when the equivalent lvs-operator annotation is absent")
-	f.StringVar((*string)(&o.internalClients), "internal-clients", string(internalclients.Auto),
+	f.StringVar((*string)(&o.internalClients), "internal-clients", string(forwarding.Auto),
 		"what handles connections from pods and nodes to Services: Directors; ClusterProxy, with which network policies see the client pod; "+
 			"or Auto, which uses kube-proxy for the Services that need no feature of the directors")
 	f.StringVar((*string)(&o.forwardingMethod), "services-forwarding-method", "",

@@ -4,15 +4,15 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/lvs-operator/lvs-operator/controllers/service/internalclients"
+	"github.com/lvs-operator/lvs-operator/controllers/service/forwarding"
 )
 
 func TestDefaultsAndExplicitChoices(t *testing.T) {
-	if o, err := parse(nil); err != nil || o.internalClients != internalclients.Auto || !o.excludedStandby {
+	if o, err := parse(nil); err != nil || o.internalClients != forwarding.Auto || !o.excludedStandby {
 		t.Errorf("got %s, %t and the error %v, want Auto and an excluded standby", o.internalClients, o.excludedStandby, err)
 	}
 	o, err := parse([]string{"--internal-clients=Directors", "--excluded-standby=false"})
-	if err != nil || o.internalClients != internalclients.Directors || o.excludedStandby {
+	if err != nil || o.internalClients != forwarding.Directors || o.excludedStandby {
 		t.Errorf("got %s, %t and the error %v, want Directors and no excluded standby", o.internalClients, o.excludedStandby, err)
 	}
 }

@@ -86,7 +86,7 @@ func Clip(text string) string {
 	return strings.Clone(text[:MaxBytes+1])
 }
 
-// Declares reports whether a Service has the annotation. Otherwise Read needs no Facts.
+// Declares reports whether a Service has the annotation.
 func Declares(service *corev1.Service) bool {
 	return service.Annotations[v1alpha1.AnnotationBalancing] != ""
 }

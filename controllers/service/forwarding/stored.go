@@ -1,27 +1,10 @@
-// Package internalclients decides, for the manager's --internal-clients=Auto, whether kube-proxy can handle the
-// clients of a Service that are inside the cluster. Start with Decide.
-package internalclients
+package forwarding
 
 import (
-	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
-
-// Mode is a value of --internal-clients. It is not the API's type, because no VirtualServer may have Auto.
-type Mode string
-
-// Values of Mode. The zero value means Directors.
-const (
-	Directors    Mode = "Directors"
-	ClusterProxy Mode = "ClusterProxy"
-	Auto         Mode = "Auto"
-)
-
-// Valid reports whether the mode is one of the constants.
-func (m Mode) Valid() bool { return m == Directors || m == ClusterProxy || m == Auto }
 
 // Annotation on a generated VirtualServer records why its pods need the directors. It outlasts those pods,
 // because each change of the decision can end open connections.
@@ -32,24 +15,6 @@ const (
 	directRouting = "DirectRouting"
 	weights       = "Weights"
 )
-
-// Decision is the result of Decide.
-type Decision struct {
-	// Proxy means that kube-proxy handles the internal clients.
-	Proxy bool
-	// Record is the value that Annotation must get, or empty.
-	Record string
-}
-
-// Decide evaluates the stored VirtualServer of a Service, which has both declared and edited settings. Until it
-// exists, vs is nil and the directors are chosen, so that its consecutive ports can become ranges.
-func Decide(vs *v1alpha1.VirtualServer) Decision {
-	if vs == nil || DirectorSetting(&vs.Spec) != "" || hasRanges(&vs.Spec) {
-		return Decision{}
-	}
-	record := cmp.Or(vs.Annotations[Annotation], whyPodsNeedDirectors(vs))
-	return Decision{Proxy: record == "", Record: record}
-}
 
 // DirectorSetting returns the name of a setting in a spec that kube-proxy lacks, or "". Persistence and drain are not
 // among them: kube-proxy has session affinity, and keeps connections until their pod exits.
@@ -67,6 +32,7 @@ func DirectorSetting(spec *v1alpha1.VirtualServerSpec) string {
 		{"scheduler", !schedulesEvenly(spec)},
 		{"slowStart", spec.SlowStart != nil},
 		{"connectionLimit", spec.ConnectionLimit != nil},
+		{"deniedSources", len(spec.DeniedSources) > 0},
 		{"egress", spec.Egress != nil},
 	} {
 		if setting.used {
@@ -99,11 +65,10 @@ func whyPodsNeedDirectors(vs *v1alpha1.VirtualServer) string {
 	if status.ObservedGeneration != vs.Generation {
 		return "" // The status may list servers that an edit has removed.
 	}
-	reportsDR := status.Display != nil && slices.Contains(strings.Split(status.Display.Methods, ","), string(v1alpha1.ForwardingMethodDR))
 	for _, server := range status.RealServers {
 		switch {
 		case server.Pod == "" || server.State != v1alpha1.ObservedUp:
-		case reportsDR:
+		case ReportsDirectRouting(vs):
 			// kube-proxy would divert external packets on a node's bridge, and the method Node can hide their source.
 			return directRouting
 		case server.Weight > 1:
@@ -111,4 +76,9 @@ func whyPodsNeedDirectors(vs *v1alpha1.VirtualServer) string {
 		}
 	}
 	return ""
+}
+
+// ReportsDirectRouting reports whether the directors reach a real server with DR.
+func ReportsDirectRouting(vs *v1alpha1.VirtualServer) bool {
+	return slices.Contains(vs.Status.ForwardingMethods, string(v1alpha1.ForwardingMethodDR))
 }

@@ -1,4 +1,4 @@
-package internalclients
+package forwarding
 
 import (
 	"reflect"
@@ -27,7 +27,7 @@ func TestEveryFieldIsADirectorSettingOrWorksWithKubeProxy(t *testing.T) {
 		spec := v1alpha1.VirtualServerSpec{Scheduler: v1alpha1.SchedulerRoundRobin}
 		reflect.ValueOf(&spec).Elem().FieldByIndex(field.Index).Set(value)
 		if setting := DirectorSetting(&spec); (setting == "") != slices.Contains(harmless, field.Name) {
-			t.Errorf("spec.%s must be either in DirectorSetting in controllers/service/internalclients/internalclients.go, "+
+			t.Errorf("spec.%s must be either in DirectorSetting in controllers/service/forwarding/stored.go, "+
 				"if kube-proxy lacks it, or in this test's list of harmless fields", field.Name)
 		}
 	}
