@@ -3,6 +3,7 @@
 // Start with Tracker.Read. settings.go parses the annotation, and overlay.go merges it into a VirtualServer.
 // write.go has the API server validate the result in a dry run, applies the further rules of rules.go, and falls
 // back to the last good settings. report.go records those settings and the condition on the Service.
+// denied.go has the further rules for deniedSources.
 package balancing
 
 import (

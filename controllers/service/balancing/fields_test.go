@@ -56,6 +56,6 @@ func TestEveryFieldIsResetWhenItIsNoLongerDeclared(t *testing.T) {
 	}
 	spec, _ := reset.Object["spec"].(map[string]any)
 	for _, field := range settings(spec).fields() {
-		t.Errorf("%s stays after the Service has stopped declaring it: reset it in overlay in controllers/service/balancing/overlay.go", field)
+		t.Errorf("%s stays after the Service has stopped declaring it: add it to reset in controllers/service/balancing/overlay.go", field)
 	}
 }

@@ -43,24 +43,10 @@ func overlay(vs *v1alpha1.VirtualServer, defaults *v1alpha1.VirtualServerSpec, s
 	changed := vs.DeepCopy()
 	changed.SetGroupVersionKind(v1alpha1.GroupVersion.WithKind("VirtualServer"))
 	for _, field := range declaredIn(vs) {
-		switch field {
-		case fieldScheduler:
-			changed.Spec.Scheduler = defaults.Scheduler
-		case fieldHealthChecks:
-			changed.Spec.HealthChecks = nil
-		case fieldDrain:
-			changed.Spec.Drain = nil
-		case fieldSlowStart:
-			changed.Spec.SlowStart = nil
-		case fieldConnectionLimit:
-			changed.Spec.ConnectionLimit = nil
-		case fieldWhenAllFail:
-			changed.Spec.WhenAllFail = defaults.WhenAllFail
-		case fieldOnFailure:
-			changed.Spec.OnFailure = defaults.OnFailure
-		case fieldOnNodeFailure:
-			changed.Spec.OnNodeFailure = defaults.OnNodeFailure
-		}
+		reset(&changed.Spec, defaults, field)
+	}
+	if s.has(fieldDeniedSources) {
+		changed.Spec.DeniedSources = deniedFor(vs, s)
 	}
 	if scheduler, declared := s[fieldScheduler].(string); declared {
 		changed.Spec.SchedulerFlags = flagsFor(v1alpha1.Scheduler(scheduler), vs, defaults)
@@ -76,11 +62,44 @@ func overlay(vs *v1alpha1.VirtualServer, defaults *v1alpha1.VirtualServerSpec, s
 		return nil, fmt.Errorf("encoding VirtualServer %s/%s: %w", vs.Namespace, vs.Name, err)
 	}
 	for field, value := range s {
+		if field == fieldDeniedSources {
+			continue
+		}
 		if err := unstructured.SetNestedField(object, value, "spec", field); err != nil {
 			return nil, fmt.Errorf("setting %s in VirtualServer %s/%s: %w", field, vs.Namespace, vs.Name, err)
 		}
 	}
 	return &unstructured.Unstructured{Object: object}, nil
+}
+
+// reset gives a field that was declared its default. flagsFor handles schedulerFlags.
+func reset(spec, defaults *v1alpha1.VirtualServerSpec, field string) {
+	switch field {
+	case fieldScheduler:
+		spec.Scheduler = defaults.Scheduler
+	case fieldHealthChecks:
+		spec.HealthChecks = nil
+	case fieldPassiveDetection:
+		spec.PassiveDetection = ""
+	case fieldQuorum:
+		spec.Quorum = nil
+	case fieldDrain:
+		spec.Drain = nil
+	case fieldSlowStart:
+		spec.SlowStart = nil
+	case fieldConnectionLimit:
+		spec.ConnectionLimit = nil
+	case fieldDeniedSources:
+		spec.DeniedSources = nil
+	case fieldFlowCache:
+		spec.FlowCache = ""
+	case fieldWhenAllFail:
+		spec.WhenAllFail = defaults.WhenAllFail
+	case fieldOnFailure:
+		spec.OnFailure = defaults.OnFailure
+	case fieldOnNodeFailure:
+		spec.OnNodeFailure = defaults.OnNodeFailure
+	}
 }
 
 // flagsFor returns the flags for a scheduler if the Service declares none. A user's edit stays if the

@@ -55,6 +55,8 @@ func (f *Facts) permit(vs *v1alpha1.VirtualServer, s settings) error {
 		return err
 	case s.has(fieldConnectionLimit) && f.Unguarded[spec.DirectorPoolName]:
 		return fmt.Errorf("connectionLimit requires the guard, which DirectorPool %s disables", spec.DirectorPoolName)
+	case s.has(fieldDeniedSources) && len(spec.DeniedSources) > 0 && f.Unguarded[spec.DirectorPoolName]:
+		return fmt.Errorf("deniedSources requires the guard, which DirectorPool %s disables", spec.DirectorPoolName)
 	case s.has(fieldScheduler) && slices.Contains(f.MissingModules[spec.DirectorPoolName], module):
 		return fmt.Errorf("scheduler: a director lacks the kernel module %s", module)
 	case s.has(fieldScheduler) && accepted.ChoosesServers() && spec.ForwardingMethod != v1alpha1.ForwardingMethodDR:
@@ -127,7 +129,7 @@ func TargetsOf(service *corev1.Service) []Target {
 
 // withoutEffect describes the settings that a VirtualServer has but directors ignore, or returns "".
 func withoutEffect(spec *v1alpha1.VirtualServerSpec, s settings) string {
-	balanced := slices.DeleteFunc(s.fields(), func(field string) bool { return field == fieldConnectionLimit })
+	balanced := slices.DeleteFunc(s.fields(), func(field string) bool { return field == fieldConnectionLimit || field == fieldDeniedSources })
 	slowStart := s.has(fieldSlowStart) && spec.SlowStart != nil && spec.SlowStart.Duration.Duration > 0
 	const remove = string(v1alpha1.OnFailureRemove)
 	agentResets := len(spec.HealthChecks) > 0 && spec.ForwardingMethod != v1alpha1.ForwardingMethodDR

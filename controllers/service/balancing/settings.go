@@ -17,20 +17,25 @@ const MaxBytes = 8 << 10
 
 // The fields of a VirtualServer's spec that a Service can declare.
 const (
-	fieldScheduler       = "scheduler"
-	fieldSchedulerFlags  = "schedulerFlags"
-	fieldHealthChecks    = "healthChecks"
-	fieldDrain           = "drain"
-	fieldSlowStart       = "slowStart"
-	fieldConnectionLimit = "connectionLimit"
-	fieldWhenAllFail     = "whenAllFail"
-	fieldOnFailure       = "onFailure"
-	fieldOnNodeFailure   = "onNodeFailure"
+	fieldScheduler        = "scheduler"
+	fieldSchedulerFlags   = "schedulerFlags"
+	fieldHealthChecks     = "healthChecks"
+	fieldPassiveDetection = "passiveDetection"
+	fieldQuorum           = "quorum"
+	fieldDrain            = "drain"
+	fieldSlowStart        = "slowStart"
+	fieldConnectionLimit  = "connectionLimit"
+	fieldDeniedSources    = "deniedSources"
+	fieldFlowCache        = "flowCache"
+	fieldWhenAllFail      = "whenAllFail"
+	fieldOnFailure        = "onFailure"
+	fieldOnNodeFailure    = "onNodeFailure"
 )
 
+// allFields is also the order in which salvage keeps fields that conflict.
 var allFields = []string{
-	fieldScheduler, fieldSchedulerFlags, fieldHealthChecks, fieldDrain, fieldSlowStart, fieldConnectionLimit,
-	fieldWhenAllFail, fieldOnFailure, fieldOnNodeFailure,
+	fieldScheduler, fieldSchedulerFlags, fieldHealthChecks, fieldPassiveDetection, fieldQuorum, fieldDrain, fieldSlowStart,
+	fieldConnectionLimit, fieldDeniedSources, fieldFlowCache, fieldWhenAllFail, fieldOnFailure, fieldOnNodeFailure,
 }
 
 // settings maps fields to their JSON values. The values stay untyped until the API server has validated
@@ -44,8 +49,8 @@ func (s settings) fields() []string {
 	return slices.DeleteFunc(slices.Clone(allFields), func(field string) bool { return !s.has(field) })
 }
 
-// parse reads YAML or JSON as kubectl does, and checks the top-level keys. A null value declares nothing.
-func parse(text string) (settings, error) {
+// decode reads YAML or JSON as kubectl does.
+func decode(text string) (settings, error) {
 	if len(text) > MaxBytes {
 		return nil, fmt.Errorf("it is longer than %d bytes", MaxBytes)
 	}
@@ -64,18 +69,31 @@ func parse(text string) (settings, error) {
 	if len(duplicates) > 0 {
 		return nil, duplicates[0]
 	}
-	for _, key := range slices.Sorted(maps.Keys(values)) {
+	return values, nil
+}
+
+// parse decodes the annotation, and checks the top-level keys and the denied sources. A null value declares nothing.
+func parse(text string) (settings, error) {
+	s, err := decode(text)
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range slices.Sorted(maps.Keys(s)) {
 		if !slices.Contains(allFields, key) {
 			return nil, fmt.Errorf("a Service cannot declare the field %.64q, only %s", key, strings.Join(allFields, ", "))
 		}
 	}
-	maps.DeleteFunc(values, func(_ string, value any) bool { return value == nil })
-	s := settings(values)
+	maps.DeleteFunc(s, func(_ string, value any) bool { return value == nil })
 	if _, isObject := s[fieldHealthChecks].(map[string]any); isObject { // The API server would report its keys as unknown.
 		return nil, errors.New("healthChecks must be a list")
 	}
 	if s.has(fieldSchedulerFlags) && !s.has(fieldScheduler) {
 		return nil, errors.New("schedulerFlags requires scheduler")
+	}
+	if s.has(fieldDeniedSources) {
+		if s[fieldDeniedSources], err = deniedIn(s); err != nil {
+			return nil, err
+		}
 	}
 	return s, nil
 }

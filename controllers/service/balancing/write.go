@@ -66,13 +66,20 @@ func (w writer) choose(ctx context.Context, text, lastGood string) (s settings, 
 		}
 	}
 	kept, err := w.salvage(ctx, s)
-	if dropped := slices.DeleteFunc(s.fields(), kept.has); len(dropped) > 0 {
-		return kept, mistake + "; the last good settings apply, except " + strings.Join(dropped, ", "), err
+	if err != nil {
+		return nil, "", err
 	}
-	if len(kept) == 0 {
-		return kept, mistake + "; none of its settings apply", err
+	hasLastGood := len(kept) > 0
+	kept, denials, err := w.withDenials(ctx, kept, text)
+	switch dropped := slices.DeleteFunc(s.fields(), kept.has); {
+	case len(dropped) > 0:
+		mistake += "; the last good settings apply, except " + strings.Join(dropped, ", ")
+	case hasLastGood:
+		mistake += "; the last good settings apply"
+	case denials == "":
+		mistake += "; none of its settings apply"
 	}
-	return kept, mistake + "; the last good settings apply", err
+	return kept, mistake + denials, err
 }
 
 // salvage returns the fields of s that are still valid. The Service, its endpoints or its pool may have changed
