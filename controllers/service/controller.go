@@ -185,6 +185,8 @@ type serviceView struct {
 	unguardedPools map[string]bool
 	// spreadingPools use the scheduler mh.
 	spreadingPools map[string]bool
+	// livePools are the pools that have not been removed.
+	livePools map[string]bool
 	// balancing is nil unless the controller manages the Service.
 	balancing *balancing.Declaration
 	// problems are the invalid parts of the Service's request.
@@ -232,6 +234,7 @@ func (c *Controller) readCluster(ctx context.Context, view *serviceView) error {
 		return err
 	}
 	view.unguardedPools, view.spreadingPools = unguardedPools(pools.Items), spreadingPools(pools.Items, directors.Items)
+	view.livePools = livePools(pools.Items, directors.Items)
 	view.facts.Unguarded, view.facts.MissingModules = view.unguardedPools, missingModules(directors.Items)
 	view.balancing = c.declarations.Read(view.service, view.facts)
 	return nil

@@ -133,9 +133,12 @@ func (c *Controller) condition(allocator ipam.Allocator, view *serviceView, prob
 			families--
 		}
 	}
-	switch {
+	switch withdrawn := view.withdrawn(announced); {
 	case len(problems) > 0 && problems[0].Severity == ipam.Failure:
 		condition.Reason = problems[0].Reason
+	case len(withdrawn) > 0:
+		condition.Reason = v1alpha1.ReasonNotAnnounced
+		condition.Message = "no director announces " + formatList(withdrawn) + ", because its DirectorPool was deleted or uninstalled"
 	case len(announced) >= families:
 		condition.Status, condition.Reason = metav1.ConditionTrue, v1alpha1.ReasonAnnounced
 		condition.Message = "directors announce " + formatList(announced)

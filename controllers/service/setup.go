@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -45,7 +46,7 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 		Watches(&v1alpha1.DirectorPool{}, onEvents(func(_, _ *v1alpha1.DirectorPool) []types.NamespacedName {
 			c.planner.invalidate()
 			return c.claims.holders() // Their addresses may no longer be in a range.
-		}), builder.WithPredicates(snapshot.SpecChanged())).
+		}), builder.WithPredicates(predicate.Or(snapshot.SpecChanged(), predicate.AnnotationChangedPredicate{}))).
 		Watches(&discoveryv1.EndpointSlice{}, onEvents(endpointsChanged)).
 		Watches(&discoveryv1.EndpointSlice{}, onEvents(nodeEndpointsChanged(c.Nodes))).
 		Watches(&corev1.ConfigMap{}, handler.EnqueueRequestsFromMapFunc(c.ciliumChanged)).
@@ -53,6 +54,7 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 		Watches(&corev1.Node{}, onEvents(c.nodeChanged)).
 		Watches(&v1alpha1.Director{}, onEvents(c.nodeChanged)).
 		Watches(&v1alpha1.Director{}, onEvents(c.proxyModeChanged)).
+		Watches(&v1alpha1.Director{}, onEvents(c.directorsChanged)).
 		Watches(&v1alpha1.Director{}, onEvents(c.occupiedChanged)).
 		Watches(&v1alpha1.RealServerNode{}, onEvents(c.nodeChanged)).
 		Complete(c)
