@@ -58,10 +58,13 @@ const importExample = `  kubectl lvs import lb1/keepalived.conf lb2/keepalived.c
 
 var importFormats = []string{string(importer.FormatValues), string(importer.FormatVirtualServers), string(importer.FormatManifest)}
 
-// importFlags are the flags that need parsing.
+const allMessagesFlag = "all-messages"
+
+// importFlags are the flags that importer.Options does not take as they are.
 type importFlags struct {
 	format                                    string
 	marks, hosts, checks, ranges, podNetworks []string
+	allMessages                               bool
 }
 
 func (s *session) importCommand() *cobra.Command {
@@ -78,7 +81,7 @@ func (s *session) importCommand() *cobra.Command {
 				return err
 			}
 			options.Namespace, options.Stdin = *s.config.Namespace, cmd.InOrStdin()
-			return s.runImport(cmd.Context(), importCall{files: files, flags: givenFlags(cmd)}, options)
+			return s.runImport(cmd.Context(), importCall{files: files, flags: givenFlags(cmd), allMessages: raw.allMessages}, options)
 		},
 	}
 	flags := cmd.Flags()
@@ -96,6 +99,7 @@ func (s *session) importCommand() *cobra.Command {
 		"Addresses for kube-vip's Services besides those of its ConfigMap, as a CIDR or FIRST-LAST")
 	flags.StringSliceVar(&raw.podNetworks, "pod-network", nil, "The cluster's pod networks, for kube-vip's egress, as CIDRs")
 	flags.StringSliceVar(&options.Accepted, "accept", nil, "Errors to turn into warnings, by the names that they give, such as notify")
+	flags.BoolVar(&raw.allMessages, allMessagesFlag, false, "Also print the many messages that differ only in a name or an address")
 	return cmd
 }
 
@@ -160,7 +164,11 @@ func (s *session) writeImport(call importCall, options importer.Options) error {
 	if _, err := s.stdout.Write(output); err != nil {
 		return err
 	}
-	for _, line := range result.Messages() {
+	messages := result.Messages
+	if call.allMessages {
+		messages = result.AllMessages
+	}
+	for _, line := range messages() {
 		printLine(s.stderr, "%s", line)
 	}
 	failures := result.Report.Count(source.Error)

@@ -44,15 +44,17 @@ func nextStep(result importer.Result) string {
 
 // importCall is the command line of an import.
 type importCall struct {
-	files []string
-	flags []source.Flag
+	files       []string
+	flags       []source.Flag
+	allMessages bool
 }
 
 // givenFlags returns the flags that affect the import. The others may hold credentials.
 func givenFlags(cmd *cobra.Command) (given []source.Flag) {
 	own := cmd.LocalFlags()
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
-		if own.Lookup(flag.Name) == nil && flag.Name != "namespace" {
+		affectsOutput := own.Lookup(flag.Name) != nil && flag.Name != allMessagesFlag
+		if !affectsOutput && flag.Name != "namespace" {
 			return
 		}
 		value := flag.Value.String()

@@ -122,3 +122,26 @@ func FuzzLegacyConfigMap(f *testing.F) {
 	f.Add(configMap("address-pools: [{name: lan, protocol: layer2, addresses: [10.0.0.8/30]}]"))
 	fuzz(f)
 }
+
+func TestSimilarMessagesAreGrouped(t *testing.T) {
+	var input strings.Builder
+	for i := range 50 {
+		fmt.Fprintf(&input, "---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: p%d}\nspec: {addresses: [10.0.%[1]d.8/29]}\n", i)
+	}
+	result := must(importertest.Import(input.String() + object("L2Advertisement", "")))
+	const excess = "would exceed 32 entries; merge pools"
+	grouped, all := strings.Join(result.Messages(), "\n"), strings.Join(result.AllMessages(), "\n")
+	if strings.Count(grouped, excess) != 1 || !strings.Contains(grouped, "and 17 similar messages") || strings.Count(all, excess) != 18 {
+		t.Errorf("want 18 errors in one line, got:\n%s\nand with all messages:\n%s", grouped, all)
+	}
+}
+
+func TestDifferentExplanationsAreNotGrouped(t *testing.T) {
+	result := importer.Result{Report: source.Report{}}
+	for i := range 20 {
+		result.Report.Warnf(source.Pos{Line: i}, "%s is not imported: %s", "keyword", fmt.Sprintf("reason %d", i))
+	}
+	if got := result.Messages(); len(got) != 20 {
+		t.Errorf("got %q, want 20 lines", got)
+	}
+}

@@ -80,37 +80,79 @@ func commentOut(document string) string {
 	return out.String()
 }
 
-// Messages returns a line for each distinct diagnostic, with its first positions. Errors come last,
-// where a terminal still shows them.
-func (r Result) Messages() (lines []string) {
-	diagnostics := r.Report.Sorted()
-	for _, severity := range []source.Severity{source.Note, source.Warning, source.Error} {
-		var first []source.Diagnostic
-		positions := map[string][]string{}
-		for _, d := range diagnostics {
-			if d.Severity != severity {
-				continue
-			}
-			positions[d.Message] = append(positions[d.Message], d.Pos.String())
-			if len(positions[d.Message]) == 1 {
-				first = append(first, d)
-			}
-		}
-		for _, d := range first {
-			lines = append(lines, r.message(d, positions[d.Message][1:]))
+const (
+	// maxPositions limits the further positions that a line lists.
+	maxPositions = 5
+	// maxVariants limits the messages of one kind that Messages prints separately.
+	maxVariants = 10
+)
+
+// Messages is AllMessages with one line for each kind of message that has more than maxVariants variants.
+func (r Result) Messages() []string {
+	type kind struct {
+		severity         source.Severity
+		format, accepted string
+	}
+	kindOf := func(d source.Diagnostic) kind { return kind{d.Severity, d.Kind, r.Report.AcceptedBy(d)} }
+	all := r.distinctMessages()
+	variants := map[kind]int{}
+	for _, same := range all {
+		variants[kindOf(same[0])]++
+	}
+	var lines []string
+	printed := map[kind]bool{}
+	for _, same := range all {
+		switch k := kindOf(same[0]); {
+		case variants[k] <= maxVariants:
+			lines = append(lines, r.message(same))
+		case !printed[k]:
+			printed[k] = true
+			lines = append(lines, fmt.Sprintf("%s (and %d similar messages, which --all-messages prints)", r.message(same), variants[k]-1))
 		}
 	}
 	return lines
 }
 
-func (r Result) message(d source.Diagnostic, otherPositions []string) string {
-	line := d.String()
-	if name := r.Report.AcceptedBy(d); name != "" {
+// AllMessages returns a line for each distinct diagnostic, with its first positions. Errors come last,
+// where a terminal still shows them.
+func (r Result) AllMessages() (lines []string) {
+	for _, same := range r.distinctMessages() {
+		lines = append(lines, r.message(same))
+	}
+	return lines
+}
+
+// distinctMessages groups the diagnostics that differ only in their positions.
+func (r Result) distinctMessages() (groups [][]source.Diagnostic) {
+	diagnostics := r.Report.Sorted()
+	for _, severity := range []source.Severity{source.Note, source.Warning, source.Error} {
+		indexes := map[string]int{}
+		for _, d := range diagnostics {
+			if d.Severity != severity {
+				continue
+			}
+			if i, seen := indexes[d.Message]; seen {
+				groups[i] = append(groups[i], d)
+			} else {
+				indexes[d.Message] = len(groups)
+				groups = append(groups, []source.Diagnostic{d})
+			}
+		}
+	}
+	return groups
+}
+
+func (r Result) message(same []source.Diagnostic) string {
+	line := same[0].String()
+	if name := r.Report.AcceptedBy(same[0]); name != "" {
 		line += "; to continue anyway, add --accept " + name
 	}
-	if len(otherPositions) > 0 {
-		const maxPositions = 5
-		line += " (also " + abbreviate.List(otherPositions, maxPositions) + ")"
+	var others []string
+	for _, d := range same[1:] {
+		others = append(others, d.Pos.String())
+	}
+	if len(others) > 0 {
+		line += " (also " + abbreviate.List(others, maxPositions) + ")"
 	}
 	return line
 }

@@ -49,7 +49,9 @@ func (r *reader) appendRules(rules []v1alpha1.AllowRule, p pool) []v1alpha1.Allo
 	lists := slices.Collect(slices.Chunk(r.ranges(p), model.MaxRuleAddresses))
 	count := len(lists) * len(namespaces) * len(services)
 	if len(rules)+count > model.MaxRules {
-		r.Errorf(p.Pos, "IPAddressPool %s is not imported: spec.allow would exceed %d entries", p.Metadata.Name, model.MaxRules)
+		r.Errorf(p.Pos, "IPAddressPool %s is not imported: spec.allow would exceed %d entries; merge pools that have the same settings, "+
+			"since an entry holds %d ranges, or import the rest with --pool as a second DirectorPool, which needs its own nodes",
+			p.Metadata.Name, model.MaxRules, model.MaxRuleAddresses)
 		return rules
 	}
 	taken := func(name string) bool {

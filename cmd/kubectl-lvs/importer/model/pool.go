@@ -62,7 +62,8 @@ func (b *builder) pool(configs []*Config, servers []v1alpha1.VirtualServer, char
 		spec.Election = b.election(configs)
 	}
 	if len(spec.Allow) > maxRules || len(spec.Election.Priorities) > maxPriorities {
-		return nil, fmt.Errorf("the input exceeds a DirectorPool's limit of %d entries in spec.allow, with %d ranges each, or of %d priorities",
+		return nil, fmt.Errorf("the input exceeds a DirectorPool's limit of %d entries in spec.allow, with %d ranges each, or of %d priorities; "+
+			"join adjacent ranges, or import a part of the input with --pool as a second DirectorPool, which needs its own nodes",
 			MaxRules, MaxRuleAddresses, maxPriorities)
 	}
 	return &v1alpha1.DirectorPool{

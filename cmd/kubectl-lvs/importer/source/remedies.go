@@ -2,7 +2,6 @@ package source
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 )
 
@@ -13,7 +12,7 @@ type Flag struct{ Name, Value string }
 
 // Needf adds an Error about a missing fact, which a flag supplies.
 func (r Report) Needf(at Pos, flag Flag, format string, args ...any) {
-	r.add(Diagnostic{at, Error, fmt.Sprintf(format, args...)}, flag)
+	r.add(newDiagnostic(at, Error, format, args...), flag)
 }
 
 // Acceptablef adds an Error about a difference that the user can accept by name. The output must be usable despite it.
@@ -45,7 +44,8 @@ func (r Report) Accept(name string) (found bool) {
 	for d, flags := range r {
 		if slices.Contains(flags, Flag{acceptFlag, name}) {
 			delete(r, d)
-			r.Warnf(d.Pos, "%s", d.Message)
+			d.Severity = Warning
+			r.add(d)
 			found = true
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // Stdin is the name of standard input in a Pos.
@@ -41,6 +42,19 @@ type Diagnostic struct {
 	Pos      Pos
 	Severity Severity
 	Message  string
+	// Kind is equal for messages that differ only in names, addresses or numbers.
+	Kind string
+}
+
+func newDiagnostic(at Pos, severity Severity, format string, args ...any) Diagnostic {
+	kind := format
+	for _, arg := range args {
+		// An argument of several words is an explanation, which a general format such as "%s: %s" lacks.
+		if text := fmt.Sprint(arg); strings.Contains(text, " ") {
+			kind += "\n" + text
+		}
+	}
+	return Diagnostic{at, severity, fmt.Sprintf(format, args...), kind}
 }
 
 func (d Diagnostic) String() string { return fmt.Sprintf("%s: %s: %s", d.Pos, d.Severity, d.Message) }
@@ -52,7 +66,7 @@ type Report map[Diagnostic][]Flag
 // Addf adds a diagnostic, unless it is Harmless.
 func (r Report) Addf(at Pos, severity Severity, format string, args ...any) {
 	if severity != Harmless {
-		r.add(Diagnostic{at, severity, fmt.Sprintf(format, args...)})
+		r.add(newDiagnostic(at, severity, format, args...))
 	}
 }
 
