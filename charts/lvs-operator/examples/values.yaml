@@ -10,3 +10,6 @@ image:
 # Remove the # before range, and set the addresses that Services of type LoadBalancer may get. They must be unused, and
 # outside any DHCP range. For several ranges, or for IPv4 and IPv6, write a list.
 #range: 192.168.11.240-192.168.11.250
+
+# Once the installation works, remove the # before crds, so that upgrades include the CustomResourceDefinitions.
+#crds: {enabled: true}
