@@ -73,7 +73,7 @@ func TestPagesNamedInSourceExist(t *testing.T) {
 
 // The plugin joins these links from a constant and a heading, so TestPagesNamedInSourceExist cannot see them.
 func TestWhyLinksToTroubleshooting(t *testing.T) {
-	section := regexp.MustCompile(`(?:\bsection[A-Z]\w* += "|Troubleshooting *\+ *"#)([\w-]+)`)
+	section := regexp.MustCompile(`\bSection = "([\w-]+)`)
 	found := 0
 	for _, file := range files(t, "cmd/kubectl-lvs", "*.go") {
 		for _, match := range section.FindAllStringSubmatch(read(t, file), -1) {

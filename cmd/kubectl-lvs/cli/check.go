@@ -21,7 +21,8 @@ is in a crash loop, or if a component has had no ready pod for five minutes.
 For a control plane VIP, the command also warns of a deadlock after a power failure, and
 of names that the API server's certificate lacks. For running directors, it warns of a missing
 standby, of a pod whose host port can take a VIP's port, and of an IPVS hash table that is
-too small. It also names what Talos needs, and the obstacles on OpenShift.
+too small. It also names the Services whose address no range offers anymore, what Talos needs,
+and the obstacles on OpenShift.
 
 Lines with the status "advice" name the settings of the production
 checklist that the cluster lacks. They do not affect the exit status. The checklist is

@@ -61,7 +61,7 @@ Exit status: 0 no fault was found; 1 some or all connections fail; 2 unknown.`,
 			return exitStatuses[report.Status]
 		}),
 	}
-	cmd.Flags().StringVar(&from, "from", "", "Address of a client, to compare with sourceRanges and firewalls, or to observe with --trace")
+	cmd.Flags().StringVar(&from, "from", "", "Address of a client, to compare with sourceRanges, deniedSources and firewalls, or to observe with --trace")
 	tracing.addTo(cmd.Flags())
 	s.addOutputFlag(cmd)
 	return cmd

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
@@ -44,45 +45,34 @@ func unallocated(state *cluster.State, q Query, service *corev1.Service, hasPort
 		return unhandled(state, service), true
 	case q.Service != "" || q.VirtualServer != "":
 		return failure(CauseNotFound, "%s does not exist in namespace %s", q, q.Namespace).
-			fix(sectionNoAddress, "Find its name and namespace", "kubectl get services,virtualservers.lvs-operator.io --all-namespaces"), true
+			fix(remedy.NoAddress, "Find its name and namespace", "kubectl get services,virtualservers.lvs-operator.io --all-namespaces"), true
 	case !state.AllNamespaces:
 		return found(Unknown, "no VirtualServer in namespace %s has %s", q.Namespace, q), true
 	}
-	for i := range state.VirtualServers {
-		if vs := &state.VirtualServers[i]; q.Selects(vs) {
-			return withoutEditOfChart(state, vs, portNotExposed(q, vs)), true
-		}
+	if vs := firstSelected(state, q); vs != nil {
+		return portNotExposed(q, vs), true
 	}
 	return failure(CauseNotFound, "no VirtualServer or Service has the address %s", q.Target.VIP).
-		fix(sectionNoAddress, "Find the right address", "kubectl get virtualservers.lvs-operator.io --all-namespaces"), true
+		fix(remedy.NoAddress, "Find the right address", "kubectl get virtualservers.lvs-operator.io --all-namespaces"), true
+}
+
+// firstSelected returns nil if the query selects no VirtualServer.
+func firstSelected(state *cluster.State, q Query) *v1alpha1.VirtualServer {
+	for i := range state.VirtualServers {
+		if vs := &state.VirtualServers[i]; q.Selects(vs) {
+			return vs
+		}
+	}
+	return nil
 }
 
 func withoutAddress(state *cluster.State, service *corev1.Service, c metav1.Condition) finding {
-	f := failure(c.Reason, "%s", c.Message)
-	if awaitsRelease(service, c) {
-		const remedy = "If another load balancer, such as kube-vip, has added the address to that node, the Service needs no change: " +
-			"it gets the address once the node releases it. Otherwise request another address. " +
-			"This command lists the other load balancers that still run"
-		return f.fix(sectionNoAddress, remedy, "kubectl lvs check")
+	r := remedy.ForService(state, service.Namespace, service.Name).ForAddress(c.Reason)
+	if c.Reason == ipam.ReasonAddressNotAllowed && len(service.Status.LoadBalancer.Ingress) > 0 {
+		r.Text = "If another load balancer, such as kube-vip, has added the Service's present address to a node, the Service needs no change: " +
+			"it gets the address once the node releases it. Otherwise, request another address"
 	}
-	switch c.Reason {
-	case ipam.ReasonNoRange, ipam.ReasonRangeExhausted, ipam.ReasonRangeUnreachable:
-		return changePool(state, f, "", poolChange{
-			section: sectionNoAddress, action: "Add free addresses of the directors' network to", field: "allow", value: "range or pool.allow",
-		})
-	case ipam.ReasonAnotherLoadBalancer:
-		return f.fix(sectionNoAddress, "Follow the message. This command lists the other load balancers that still run", "kubectl lvs check")
-	default:
-		return f.fix(sectionNoAddress, "Correct the Service", "kubectl -n %s edit service %s", service.Namespace, service.Name)
-	}
-}
-
-// awaitsRelease reports whether a Service is refused an address that it already has, because a node has it too.
-func awaitsRelease(service *corev1.Service, c metav1.Condition) bool {
-	isOnNode := func(existing corev1.LoadBalancerIngress) bool {
-		return strings.Contains(" "+c.Message, " "+existing.IP+" is an address of node ")
-	}
-	return c.Reason == ipam.ReasonAddressNotAllowed && slices.ContainsFunc(service.Status.LoadBalancer.Ingress, isOnNode)
+	return failure(c.Reason, "%s", c.Message).use(r)
 }
 
 // unhandled covers a Service that has neither a VirtualServer nor a problem in its status.
@@ -91,14 +81,10 @@ func unhandled(state *cluster.State, service *corev1.Service) finding {
 	switch {
 	case service.Spec.Type != corev1.ServiceTypeLoadBalancer:
 		return failure(CauseNotLoadBalancer, "the Service has the type %s, and no VirtualServer refers to it", service.Spec.Type).
-			fix(sectionNoAddress, "Change its type", `kubectl -n %s patch service %s -p '{"spec":{"type":"LoadBalancer"}}'`, service.Namespace, service.Name)
+			fix(remedy.NoAddress, "Change its type", `kubectl -n %s patch service %s -p '{"spec":{"type":"LoadBalancer"}}'`, service.Namespace, service.Name)
 	case state.SeesPods && state.Pod(cluster.Manager, "") == nil:
-		f := failure(CauseNoManager, "the manager, which assigns addresses, is not running")
-		if state.Installer == cluster.Manifests {
-			return f.fix(sectionNoAddress, "If it is not installed, add config/manager to your kustomization, and apply that",
-				"kubectl apply -k DIRECTORY")
-		}
-		return setValue(state, f, "If it is not installed, give the chart a range", "range=FIRST-LAST")
+		return failure(CauseNoManager, "the manager, which assigns addresses, is not running").
+			do(remedy.NoAddress, "If it is not installed, install it", remedy.SetManagerOption{Value: "range=FIRST-LAST"})
 	case conditionOf(service.Status.Conditions, v1alpha1.ConditionAddressReady).Status != "", class != nil && *class == v1alpha1.LoadBalancerClass:
 		return found(Unknown, "the manager has not created the Service's VirtualServer yet")
 	default:
@@ -120,27 +106,19 @@ func ignoredByManager(state *cluster.State, service *corev1.Service) finding {
 		list := strings.Join(append([]string{*class}, classes...), ",")
 		setting, flag = "'services.extraClasses={"+list+"}'", "--extra-classes="+list
 	}
-	remedy := "Have it handle "
+	text := "Have it handle "
 	switch {
 	case manager == nil:
-		remedy = "Check first that the manager runs, which this command could not see. If it does, have it handle "
+		text = "Check first that the manager runs, which this command could not see. If it does, have it handle "
 	case isSelected:
-		return f.fix(sectionNoAddress, "It is configured for "+services+", so read its log",
+		return f.fix(remedy.NoAddress, "It is configured for "+services+", so read its log",
 			"kubectl -n %s logs -l app.kubernetes.io/component=manager --prefix --tail=50", state.Operator)
 	}
-	remedy += services
+	text += services
 	if len(service.Status.LoadBalancer.Ingress) > 0 {
-		remedy = "Another load balancer has given the Service an address, so change nothing unless you want to replace that one. " + remedy
+		text = "Another load balancer has given the Service an address, so change nothing unless you want to replace that one. " + text
 	}
-	switch state.Installer {
-	case cluster.Manifests:
-		return f.fix(sectionNoAddress, remedy+": add the flag "+flag+" to the manager in your manifests, and apply them. This is its Deployment",
-			"kubectl -n %s get deployments -l app.kubernetes.io/component=manager", state.Operator)
-	case cluster.UnknownInstaller:
-		return setValue(state, f, remedy+", which is its flag "+flag, setting)
-	default:
-		return setValue(state, f, remedy, setting)
-	}
+	return f.do(remedy.NoAddress, text, remedy.SetManagerOption{Value: setting, Flag: flag})
 }
 
 // selectedServices reads the flags that the chart gives the manager. The pod may be nil.
@@ -168,6 +146,6 @@ func explainStoppedManager(ctx context.Context, api client.Reader, namespace str
 	if api.List(ctx, &deployments, client.InNamespace(namespace)) != nil || !slices.ContainsFunc(deployments.Items, isManager) {
 		return f
 	}
-	return f.fix(sectionNoAddress, "It is installed, so find out why its pod does not start",
+	return f.fix(remedy.NoAddress, "It is installed, so find out why its pod does not start",
 		"kubectl -n %s describe replicasets,pods -l app.kubernetes.io/component=manager", namespace)
 }

@@ -11,7 +11,5 @@ func (e *evidence) isCapped() bool {
 }
 
 func (e *evidence) tableFull() finding {
-	const remedy = "Find the source of the connections. Set a connectionLimit, or raise the DirectorPool's ipvs.maxEntries"
-	return failure(v1alpha1.ReasonConnectionTableFull, "the connection table is full, so the port refuses some new connections").
-		fix(sectionNotReady, remedy, "kubectl lvs top -A")
+	return failure(v1alpha1.ReasonConnectionTableFull, "the connection table is full, so the port refuses some new connections")
 }

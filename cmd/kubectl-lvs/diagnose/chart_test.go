@@ -53,39 +53,24 @@ func exhausted(s *site) {
 }
 
 func TestServiceThatWaitsForItsAddress(t *testing.T) {
-	addressRefused := func(existing, message string) []change {
-		return []change{pendingService, func(s *site) {
-			s.service.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: existing}}
-			s.service.Status.Conditions = []metav1.Condition{
-				{Type: v1alpha1.ConditionAddressReady, Status: "False", Reason: ipam.ReasonAddressNotAllowed, Message: message},
-			}
-		}}
+	refused := func(s *site) {
+		s.service.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionAddressReady, Status: "False", Reason: ipam.ReasonAddressNotAllowed}}
 	}
-	const cause, onNode = "AddressNotAllowed", "192.0.2.12 is an address of node n1"
+	hasAddress := func(s *site) {
+		s.service.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.12"}}
+	}
 	wantResults(t, []siteCase{
 		{
-			name:      "the Service waits for its own address while a node has it",
-			changes:   addressRefused("192.0.2.12", onNode+"; the Service waits for this address"),
-			wantCause: cause,
+			name:      "the Service may wait for its own address while a node has it",
+			changes:   []change{pendingService, refused, hasAddress},
+			wantCause: "AddressNotAllowed",
 			wantText:  "the Service needs no change",
 		},
 		{
-			name:      "the Service requests another address that a node has",
-			changes:   addressRefused("192.0.2.1", onNode),
-			wantCause: cause,
-			wantText:  "Correct the Service",
-		},
-		{
-			name:      "a new Service requests an address that a node has",
-			changes:   addressRefused("", onNode),
-			wantCause: cause,
-			wantText:  "Correct the Service",
-		},
-		{
-			name:      "a VirtualServer has the Service's address",
-			changes:   addressRefused("192.0.2.12", "192.0.2.12 is used by VirtualServer shop/db"),
-			wantCause: cause,
-			wantText:  "Correct the Service",
+			name:      "a new Service must request another address",
+			changes:   []change{pendingService, refused},
+			wantCause: "AddressNotAllowed",
+			wantText:  "Request another address in the Service's annotation",
 		},
 	})
 }

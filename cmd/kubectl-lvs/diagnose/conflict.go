@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
@@ -25,7 +26,7 @@ func (e *evidence) conflict() (finding, bool) {
 			case e.target.VIP.Is6():
 				// Unlike ARP, NDP is answered only by an interface that has the address.
 				return failure(CauseAddressConflict, "the interface %s of %s (%s) also answers for the VIP", links[0], node, mac).
-					fix(sectionTwoHosts, "Remove the VIP from that interface", "ip address flush dev %s to %s", links[0], e.target.VIP), true
+					do(remedy.TwoHosts, "Remove the VIP from that interface", remedy.RunOnNode("ip address flush dev "+links[0]+" to "+e.target.VIP.String())), true
 			default:
 				notes = append(notes, secondInterface(node, links))
 			}
@@ -70,7 +71,7 @@ func (e *evidence) foreignResponder(probe telemetry.Probe, mac string) finding {
 	if i := slices.IndexFunc(probe.Servers, func(s telemetry.ServerProbe) bool { return s.MAC == mac }); i >= 0 && e.target.VIP.Is4() {
 		server := probe.Servers[i].Address.Addr()
 		return failure(CauseServerAnswersARP, "the real server %s (%s) answers ARP for the VIP, so clients can bypass the directors", server, mac).
-			fix(sectionTwoHosts, "Suppress ARP for addresses on lo, on "+server.String(), suppressARP)
+			fix(remedy.TwoHosts, "Suppress ARP for addresses on lo, on "+server.String(), suppressARP)
 	}
 	return e.addressConflict("the host with the MAC address " + mac + " also answers for the VIP")
 }
@@ -81,5 +82,5 @@ func (e *evidence) addressConflict(observed string) finding {
 	if e.target.VIP.Is4() && slices.ContainsFunc(e.pool, lacksInterfaces) {
 		f = f.with(secondInterfaceHint)
 	}
-	return f.fix(sectionTwoHosts, "Remove the VIP from that host", "ip address flush to %s", e.target.VIP)
+	return f.fix(remedy.TwoHosts, "Remove the VIP from that host", "ip address flush to %s", e.target.VIP)
 }

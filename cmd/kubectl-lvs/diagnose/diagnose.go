@@ -6,8 +6,8 @@
 // servers.go the real servers, network.go the way to them, lasthop.go the nodes, returnpath.go the replies,
 // and hosts.go NAT and TUN. ports.go explains mistaken ports. policy.go and racks.go add BGP's settings.
 // egress.go follows the connections that pods open, and reversepath.go reports IPv6 filters.
-// hostports.go reports pods that take a VIP's port. chart.go and talos.go adapt the remedies to the chart's
-// objects and to Talos, and clusterproxy.go offers kube-proxy. Live data takes precedence over a status, which can be stale.
+// hostports.go reports pods that take a VIP's port. The steps return remedies as data, which remedies.go
+// passes to package remedy. Live data takes precedence over a status, which can be stale.
 package diagnose
 
 import (
@@ -23,6 +23,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/hostport"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
@@ -56,7 +57,9 @@ func Run(ctx context.Context, c Cluster, state *cluster.State, q Query) (Report,
 	}
 	report, selected := Report{Status: OK, Gaps: state.Gaps}, selectPorts(state, q)
 	if f, stop := unallocated(state, q, service, len(selected) > 0); stop {
+		site := remedy.ForService(state, q.Namespace, q.Service)
 		if f.status == Failed && f.problem.Cause == CausePortNotExposed {
+			site.VirtualServer = firstSelected(state, q)
 			f = explainNodePort(f, q.Target, servicesOn(ctx, c, state, q))
 		}
 		if f.status == Failed && f.problem.Cause == CauseNoManager {
@@ -64,6 +67,7 @@ func Run(ctx context.Context, c Cluster, state *cluster.State, q Query) (Report,
 		}
 		path := Path{Subject: q.String()}
 		path.add("allocated", f)
+		path.advise(ctx, c, site)
 		report.Status, report.Paths = path.Status, []Path{path}
 		return report, nil
 	}
@@ -98,11 +102,7 @@ func diagnosePort(ctx context.Context, api client.Reader, e *evidence, hostPorts
 		e.objects.hostPorts = hostPorts.Find(ctx, e.vs, &e.port)
 	}
 	path := e.follow()
-	if path.Problem != nil && needsNodeShell(path.Problem) {
-		if node := talosNode(ctx, api, e.pool); node != nil {
-			e.adaptToTalos(node, path.Problem)
-		}
-	}
+	path.advise(ctx, api, e.site())
 	return path
 }
 
@@ -188,11 +188,11 @@ func (e *evidence) follow() Path {
 		if omitted[step.name] {
 			continue
 		}
-		f := e.withProxyForNetworkFault(step.evaluate())
+		f := step.evaluate()
 		if f.status == Failed && slices.Contains([]string{"firewall", "last hop", "return path"}, step.name) {
 			f = f.with(e.possibleFilters()...)
 		}
-		path.add(step.name, withoutEditOfChart(e.state, e.vs, e.withoutLastDrain(f)))
+		path.add(step.name, f)
 		if path.Status == Failed {
 			return path
 		}

@@ -5,11 +5,13 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
@@ -19,15 +21,14 @@ func (e *evidence) announced() finding {
 	}
 	switch programmed := e.condition(v1alpha1.ConditionProgrammed); {
 	case programmed.Reason == v1alpha1.ReasonDifferentNetwork:
-		return e.preferRack(failure(programmed.Reason, "%s", programmed.Message))
+		return failure(programmed.Reason, "%s", programmed.Message)
 	case e.active == "" && programmed.Status == metav1.ConditionFalse:
 		return found(Skipped, "a VIP is announced only after it has been programmed")
 	case e.active == "":
 		return e.unannounced()
 	}
 	if ready := e.condition(v1alpha1.ConditionReady); ready.Reason == v1alpha1.ReasonLinkDown || ready.Reason == v1alpha1.ReasonNeighborsSilent {
-		return failure(ready.Reason, "%s", ready.Message).
-			fix(sectionToDirector, "Repair the interface that the condition InterfacesReady names", "kubectl describe directors.lvs-operator.io")
+		return failure(ready.Reason, "%s", ready.Message)
 	}
 	if e.policy.Announce == v1alpha1.AnnounceBGP {
 		return found(Skipped, "the VIP's range is announced only by BGP")
@@ -53,23 +54,36 @@ func (e *evidence) withoutDirector() (finding, bool) {
 	case !e.state.SeesDirectors:
 		return finding{}, false
 	case len(e.pool) == 0:
-		return failure(v1alpha1.ReasonNoDirector, "DirectorPool %s has no directors", pool).
-			fix(sectionNoDirector, "Label a node that the pool selects", "kubectl label node NODE lvs-operator.io/director=true"), true
+		return e.emptyPool(), true
 	case anyDirector(func(d *v1alpha1.Director) bool {
 		return running(d) && conditionOf(d.Status.Conditions, v1alpha1.ConditionCandidate).Reason != v1alpha1.ReasonLinkDown
 	}):
 		return finding{}, false
 	case anyDirector(running):
 		return failure(v1alpha1.ReasonLinkDown, "the announcement interface is down on every running director").
-			fix(sectionNoDirector, "Check the cables, and bring the interface up on "+e.pool[0].Name, "ip link set %s up", e.pool[0].Status.Interface), true
+			do(remedy.NoDirector, "Check the cables, and bring the interface up on "+e.pool[0].Name,
+				remedy.RunOnNode("ip link set "+e.pool[0].Status.Interface+" up")), true
 	case anyDirector(func(d *v1alpha1.Director) bool {
 		return meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionKernelAnswers)
 	}):
 		return found(Unknown, "no director is running, but the kernel of the last one may still answer and forward"), true
 	default:
 		return failure(v1alpha1.ReasonNoDirector, "no director of DirectorPool %s is running, so all statuses are stale", pool).
-			fix(sectionNoDirector, "Find out why", "kubectl -n %s describe daemonsets,pods -l app.kubernetes.io/component=director", e.state.Operator), true
+			fix(remedy.NoDirector, "Find out why", "kubectl -n %s describe daemonsets,pods -l app.kubernetes.io/component=director", e.state.Operator), true
 	}
+}
+
+// emptyPool distinguishes a missing label from pods that have not created their Directors yet.
+func (e *evidence) emptyPool() finding {
+	f := failure(v1alpha1.ReasonNoDirector, "DirectorPool %s has no directors", e.vs.Spec.DirectorPoolName)
+	isStarting := func(pod corev1.Pod) bool {
+		joined := slices.ContainsFunc(e.state.Directors, func(d v1alpha1.Director) bool { return d.Name == pod.Spec.NodeName })
+		return pod.Labels["app.kubernetes.io/component"] == cluster.Director && pod.DeletionTimestamp == nil && !joined
+	}
+	if !e.state.SeesPods || slices.ContainsFunc(e.state.Pods, isStarting) {
+		return f.fix(remedy.NoDirector, "Wait if the directors' pods are starting. This command shows what keeps them from running", "kubectl lvs check")
+	}
+	return f.fix(remedy.NoDirector, "Label a node that the pool selects", "kubectl label node NODE lvs-operator.io/director=true")
 }
 
 func (e *evidence) unannounced() finding {
@@ -87,7 +101,7 @@ func (e *evidence) unannounced() finding {
 		return found(Unknown, "no director is known to announce the VIP").with(details...)
 	}
 	return failure(v1alpha1.ReasonNoDirector, "no director announces the VIP").with(details...).
-		fix(sectionNoDirector, "Resolve the directors' conditions", "kubectl describe directors.lvs-operator.io")
+		fix(remedy.NoDirector, "Resolve the directors' conditions", "kubectl describe directors.lvs-operator.io")
 }
 
 func (e *evidence) seenByStandby() finding {
@@ -111,7 +125,7 @@ func (e *evidence) seenByStandby() finding {
 		return found(Unknown, "ARP or NDP requests get no reply, but the DirectorPool may announce this range only by BGP")
 	case len(blind) > 0:
 		return failure(CauseNotResolved, "%s should announce the VIP, but ARP or NDP requests from %s get no reply", e.active, strings.Join(blind, ", ")).
-			fix(sectionToDirector, "Check the cable and the VLAN of that director's status.interface, "+
+			fix(remedy.ToDirector, "Check the cable and the VLAN of that director's status.interface, "+
 				"and allow the VIP in the port security of the switch or hypervisor. Until then, try another director",
 				"kubectl lvs handover %s", e.active)
 	case e.port.Announced:
@@ -124,7 +138,7 @@ func (e *evidence) seenByStandby() finding {
 func (e *evidence) programmed() finding {
 	switch c := e.condition(v1alpha1.ConditionProgrammed); {
 	case c.Status == metav1.ConditionFalse:
-		return e.remedy(failure(c.Reason, "%s", c.Message))
+		return e.refine(failure(c.Reason, "%s", c.Message))
 	case e.port.Traffic != nil:
 		return found(OK, "IPVS has the service, and has scheduled %d connections with %s", e.port.Traffic.Connections, e.port.Scheduler)
 	case c.Status == metav1.ConditionTrue && (!e.isLive || e.port.Proxied):

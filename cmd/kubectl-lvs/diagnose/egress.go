@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
@@ -38,6 +38,7 @@ func (r *Report) addEgress(ctx context.Context, c Cluster, selected []*evidence,
 			r.Gaps = cluster.MergeGaps(r.Gaps, gaps...)
 			path.add("return path", egressReturns(agents, results))
 		}
+		path.advise(ctx, c, e.site())
 		r.Status = worse(r.Status, path.Status)
 		r.Paths = append(r.Paths, path)
 	}
@@ -47,13 +48,11 @@ func (r *Report) addEgress(ctx context.Context, c Cluster, selected []*evidence,
 func (e *evidence) egressSetUp(declared metav1.Condition) finding {
 	switch c := e.condition(v1alpha1.ConditionEgressReady); {
 	case declared.Reason == v1alpha1.ReasonInvalid:
-		return failure(declared.Reason, "%s", declared.Message).
-			fix(sectionEgress, "Correct the Service", "kubectl -n %s edit service %s", e.vs.Namespace, e.vs.Spec.ServiceName)
+		return failure(declared.Reason, "%s", declared.Message).use(e.site().ForEgress(declared.Reason))
 	case c.Status == metav1.ConditionFalse:
-		return failure(c.Reason, "%s", c.Message).fix(sectionEgress, "Follow the message, and check EgressReady", "%s", e.kubectl("describe"))
+		return failure(c.Reason, "%s", c.Message).use(e.site().ForEgress(c.Reason))
 	case c.Status == metav1.ConditionTrue:
-		notes := strings.Split(c.Message, ". ")[1:]
-		return found(OK, "the nodes of all selected pods have source ports").with(notes...)
+		return found(OK, "%s", c.Message)
 	default:
 		return found(Unknown, "%s", cmp.Or(c.Message, "no director has reported on egress"))
 	}
@@ -76,8 +75,8 @@ func egressReturns(agents []cluster.Reporter, results map[cluster.Reporter]telem
 		result, responded := results[agent]
 		if responded && !result.Returned {
 			return failure(v1alpha1.ReasonRepliesNotReturned, "a datagram for the source ports of %s does not reach that node", agent.Node).
-				fix(sectionEgress, "Let the directors' firewalls send packets to the VIP, and let that of "+agent.Node+" send UDP to it. "+
-					"This command shows a node's rules", "nft list ruleset")
+				do(remedy.Egress, "Let the directors' firewalls send packets to the VIP, and let that of "+agent.Node+" send UDP to it. "+
+					"This command shows a node's rules", remedy.ListRules)
 		}
 		if responded {
 			details = append(details, fmt.Sprintf("%s: %d of %d ports in use for the busiest server; %d recent TCP connections were answered",

@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
 
@@ -116,13 +115,6 @@ func backends(vs *v1alpha1.VirtualServer) string {
 		return "own ports"
 	}
 	return "pods"
-}
-
-// kubectl returns a command for the VirtualServer.
-func (e *evidence) kubectl(verb string) string { return kubectlFor(e.vs, verb) }
-
-func kubectlFor(vs *v1alpha1.VirtualServer, verb string) string {
-	return fmt.Sprintf("kubectl -n %s %s virtualservers.lvs-operator.io %s", vs.Namespace, verb, vs.Name)
 }
 
 // inService returns the servers of a kind that get new connections.

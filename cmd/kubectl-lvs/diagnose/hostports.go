@@ -6,6 +6,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/hostport"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 )
 
 // capturedByHostPort fails if a host port affects the client in question, which by default is outside the cluster.
@@ -14,20 +15,21 @@ func (e *evidence) capturedByHostPort() finding {
 	conflicts := e.objects.hostPorts
 	i := slices.IndexFunc(conflicts, func(c hostport.Conflict) bool { return e.affectsClient(&c) })
 	if i < 0 {
-		remedy, command := conflicts[0].Remedy()
+		text, command := conflicts[0].Remedy()
 		var details []string
 		for i := range conflicts {
 			details = append(details, conflicts[i].String())
 		}
 		f := untested(OK, "a host port can take some connections, but at present none from outside the cluster").with(details...)
-		return f.with(remedy + ": " + command)
+		return f.with(text + ": " + command)
 	}
 	f := failure(CauseHostPortConflict, "%s", conflicts[i].String())
 	if conflicts[i].Path == hostport.Unguarded {
-		return e.enableGuard(f, sectionHostPort)
+		enable := e.site().ForReason(v1alpha1.ReasonGuardDisabled)
+		return f.do(remedy.HostPort, enable.Text, enable.Action)
 	}
-	remedy, command := conflicts[i].Remedy()
-	return f.fix(sectionHostPort, remedy, "%s", command)
+	text, command := conflicts[i].Remedy()
+	return f.fix(remedy.HostPort, text, "%s", command)
 }
 
 func (e *evidence) affectsClient(c *hostport.Conflict) bool {

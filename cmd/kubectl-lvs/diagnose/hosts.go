@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
@@ -55,8 +56,11 @@ func (e *evidence) remoteReplies() (finding, bool) {
 		case v1alpha1.ReasonNoReply:
 			return e.noReply(message), true
 		case v1alpha1.ReasonRepliesDropped, v1alpha1.ReasonFTPHelperLoaded:
-			command := cmp.Or(natCommand(&server), e.kubectl("describe"))
-			return failure(cause, "%s", message).fix(sectionNAT, "Run this on each director's node", "%s", command), true
+			f := failure(cause, "%s", message)
+			if server.Command != "" {
+				f = f.do(remedy.NAT, "Run this on each director's node", remedy.RunOnNode(server.Command))
+			}
+			return f, true
 		}
 	}
 	if i := slices.IndexFunc(e.port.Servers, func(s telemetry.Server) bool {
@@ -81,25 +85,21 @@ func (e *evidence) tunnelsUntested() bool {
 
 func (e *evidence) noReply(observed string) finding {
 	if e.vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodTUN {
-		return failure(CauseTunnelBroken, "%s", observed).fix(sectionNAT,
+		return failure(CauseTunnelBroken, "%s", observed).fix(remedy.NAT,
 			"Allow IPIP to the servers and the VIP as a source from them, and set up the tunnel on each", "realserver run --vip %s --tunnel --tunnel-from DIRECTORS", e.target.VIP)
 	}
 	f := failure(v1alpha1.ReasonNoReply, "%s", observed)
 	if nat := e.vs.Spec.NAT; nat != nil && nat.ClientAddress == v1alpha1.ClientAddressMasqueraded {
-		return f.fix(sectionNAT, "Find the rule on "+e.active+" that drops forwarded replies", "nft list ruleset")
+		return f.do(remedy.NAT, "Find the rule on "+e.active+" that drops forwarded replies", remedy.ListRules)
 	}
 	return f.with(antiSpoofingHint,
-		"if the server's route is correct, check the director's FORWARD chain in iptables-legacy, which directors cannot read").
-		fix(sectionNAT, "Route the server's replies through one of the pool's spec.gateways", "ip route replace default via GATEWAY")
+		"if the server's route is correct, check the director's FORWARD chain in iptables-legacy, which directors cannot read")
 }
 
-// enableForwarding returns the command for the interface on which the replies of a port's servers arrive.
-func enableForwarding(pool []v1alpha1.Director, port *telemetry.Port) string {
-	if port.VIP.Is6() {
-		return "sysctl -w net/ipv6/conf/all/forwarding=1"
-	}
+// replyInterface returns the interface on which the replies of a port's servers arrive, or "all".
+func replyInterface(pool []v1alpha1.Director, port *telemetry.Port) string {
 	if len(pool) == 0 || len(port.Servers) == 0 {
-		return "sysctl -w net/ipv4/conf/all/forwarding=1"
+		return "all"
 	}
 	link := pool[0].Status.Interface
 	for _, secondary := range pool[0].Status.SecondaryInterfaces {
@@ -109,5 +109,5 @@ func enableForwarding(pool []v1alpha1.Director, port *telemetry.Port) string {
 			}
 		}
 	}
-	return "sysctl -w net/ipv4/conf/" + link + "/forwarding=1"
+	return link
 }

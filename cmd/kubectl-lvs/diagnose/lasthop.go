@@ -9,6 +9,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
@@ -145,7 +146,7 @@ func (e *evidence) notListening(h *hop, server *telemetry.Server) finding {
 		return e.drain(server, f, "Make the application listen on the node's InternalIP, not only on "+loopback)
 	}
 	return failure(CausePodNotListening, "%s on %s is Ready, but accepts no connection to port %d", nameOf(server), h.name, port).
-		fix(sectionNode, "Compare the targetPort with the port that the pod listens on, and check that it does not listen only on "+loopback,
+		fix(remedy.Node, "Compare the targetPort with the port that the pod listens on, and check that it does not listen only on "+loopback,
 			"kubectl -n %s describe pod %s", e.vs.Namespace, server.Pod)
 }
 
@@ -174,26 +175,27 @@ func (e *evidence) brokenHop(h *hop) (finding, bool) {
 	switch {
 	case h.fromDirector.Absent:
 		return failure(CauseServerUnreachable, "node %s gets connections, but does not answer ARP or NDP", h.name).
-			fix(sectionServer, "Repair the node. Until then, drain it", "kubectl lvs drain node/%s", h.name), true
+			do(remedy.Server, "Repair the node", remedy.Drain{Node: h.name}), true
 	case h.fromDirector.VIP != telemetry.Accepted && h.fromAgent.ForwardingDisabled && routes:
-		return failure(CauseForwardingDisabled, "%s is 0 on %s", setting, h.name).fix(sectionNode, "Enable forwarding on "+h.name, "sysctl -w %s=1", setting), true
+		return failure(CauseForwardingDisabled, "%s is 0 on %s", setting, h.name).
+			do(remedy.Node, "Enable forwarding on "+h.name, remedy.RunOnNode("sysctl -w "+setting+"=1")), true
 	case !failed(h.fromDirector.VIP), h.repliesLost():
 		return finding{}, false
 	case h.tracking.Reason == v1alpha1.ReasonTrackingTableFull:
-		return failure(h.tracking.Reason, "%s: %s", h.name, h.tracking.Message).fix(sectionNode, "Enlarge the table on "+h.name,
-			"sysctl -w net.netfilter.nf_conntrack_max=$((2 * $(sysctl -n net.netfilter.nf_conntrack_max)))"), true
+		return failure(h.tracking.Reason, "%s: %s", h.name, h.tracking.Message).do(remedy.Node, "Enlarge the table on "+h.name,
+			remedy.RunOnNode("sysctl -w net.netfilter.nf_conntrack_max=$((2 * $(sysctl -n net.netfilter.nf_conntrack_max)))")), true
 	case h.dropped() && selectsNodes(e.vs):
 		return failure(CauseDroppedOnNode, "%s translates packets for its own port, but a firewall drops them", h.name).
-			fix(sectionNode, "Find the rule on "+h.name+" that drops clients' packets", "nft list ruleset"), true
+			do(remedy.Node, "Find the rule on "+h.name+" that drops clients' packets", remedy.ListRules), true
 	case h.dropped():
 		// The command is no firewall rule, because that could precede and disable Calico's policies.
 		return failure(CauseDroppedOnNode, "%s translates packets for its pods, but gets no reply: "+
 			"a firewall or a NetworkPolicy drops them, or the pods reply on a second interface", h.name).
-			fix(sectionNode, "Admit the clients' own addresses in the network policies, or let the firewall of "+h.name+" forward to pods",
+			fix(remedy.Node, "Admit the clients' own addresses in the network policies, or let the firewall of "+h.name+" forward to pods",
 				"kubectl -n %s describe networkpolicies", e.vs.Namespace).with(bypassHint), true
 	default:
 		return failure(CauseNotForwarded, "%s does not forward a connection to the VIP to its %s", h.name, backends(e.vs)).
-			fix(sectionNode, "Look for a rule on "+h.name+" that drops the packets before DNAT. "+
+			fix(remedy.Node, "Look for a rule on "+h.name+" that drops the packets before DNAT. "+
 				"If there is none, restart the agent, which rewrites its rules",
 				"kubectl -n %s delete pod -l app.kubernetes.io/component=realserver --field-selector spec.nodeName=%s", e.state.Operator, h.name), true
 	}

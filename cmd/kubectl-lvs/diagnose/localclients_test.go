@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"strings"
 	"testing"
@@ -54,4 +55,9 @@ func TestFilterOfSomeClientsFailsOnlyThose(t *testing.T) {
 			t.Errorf("%s: the status is %s after %+v, want %s and the filter", name, report.Status, last, c.want)
 		}
 	}
+}
+
+// Get finds no Node, as for a user who may read none.
+func (podReader) Get(context.Context, client.ObjectKey, client.Object, ...client.GetOption) error {
+	return errors.New("forbidden")
 }

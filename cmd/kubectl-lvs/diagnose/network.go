@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
@@ -49,11 +50,11 @@ func (e *evidence) droppedByNetwork() finding {
 	f := failure(CauseDroppedByNetwork, "the servers answer %s, but not a connection that it forwards for %s", e.active, from).
 		with("directors forward packets with the client's source address, which an anti-spoofing filter drops")
 	if e.vs.Labels[v1alpha1.LabelService] == "" {
-		return f.fix(sectionNetwork, allow+". These are the ports",
+		return f.fix(remedy.Network, allow+". These are the ports",
 			"kubectl get directors.lvs-operator.io -o custom-columns=NODE:.metadata.name,INTERFACE:.status.interface,MAC:.status.mac")
 	}
 	// With the policy Local, kube-proxy would use only the pods on the active director.
-	return f.fix(sectionNetwork, allow+". This command switches only this Service to ClusterProxy",
+	return f.fix(remedy.Network, allow+". This command switches only this Service to ClusterProxy",
 		`kubectl -n %s patch service %s --type=merge -p '{"metadata":{"annotations":{%q:%q}},"spec":{"externalTrafficPolicy":"Cluster"}}'`,
 		e.vs.Namespace, e.vs.Spec.ServiceName, v1alpha1.AnnotationForwardingMethod, v1alpha1.ForwardingMethodClusterProxy)
 }

@@ -26,6 +26,8 @@ type objects struct {
 	addressReady, balancing metav1.Condition
 	// ports are those of the Service, if it owns the VirtualServer.
 	ports []corev1.ServicePort
+	// annotatesRanges means that a new entry of that Service's loadBalancerSourceRanges would not just admit a client.
+	annotatesRanges bool
 	// enable is the result of enableCommand, if no server is in service.
 	enable string
 	// clientNode is the result of filteredClientNode.
@@ -45,6 +47,7 @@ func readObjects(ctx context.Context, api client.Reader, vs *v1alpha1.VirtualSer
 		}
 		if generated {
 			o.ports = service.Spec.Ports
+			o.annotatesRanges = annotatesRanges(&service)
 			o.balancing = conditionOf(service.Status.Conditions, v1alpha1.ConditionBalancingApplied)
 		}
 	}
@@ -60,6 +63,11 @@ func readObjects(ctx context.Context, api client.Reader, vs *v1alpha1.VirtualSer
 		o.policies = ingressPolicies(policies.Items, pods.Items)
 	}
 	return o
+}
+
+func annotatesRanges(service *corev1.Service) bool {
+	onlyAnnotated := len(service.Spec.LoadBalancerSourceRanges) == 0 && service.Annotations[corev1.AnnotationLoadBalancerSourceRangesKey] != ""
+	return onlyAnnotated || strings.EqualFold(service.Annotations["service.cilium.io/src-ranges-policy"], "deny")
 }
 
 // servicesOn returns the readable Services of the VirtualServers that a query selects.

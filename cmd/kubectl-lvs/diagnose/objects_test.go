@@ -65,6 +65,7 @@ func TestDeclaredSchedulerIsChangedInTheService(t *testing.T) {
 	w.vs.Status.Conditions[1] = metav1.Condition{Type: "Programmed", Status: "False", Reason: "SchedulerUnavailable"}
 	w.wantProblem(t, "SchedulerUnavailable", "patch virtualservers.lvs-operator.io web")
 	w.vs.Annotations = map[string]string{v1alpha1.AnnotationDeclaredFields: "scheduler,drain"}
+	w.vs.Labels = map[string]string{v1alpha1.LabelService: "store"}
 	w.wantProblem(t, "SchedulerUnavailable", "kubectl -n shop edit service store")
 }
 

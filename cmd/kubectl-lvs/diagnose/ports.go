@@ -9,27 +9,19 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 func portNotExposed(q Query, vs *v1alpha1.VirtualServer) finding {
-	object := "virtualservers.lvs-operator.io " + vs.Name
-	if vs.Labels[v1alpha1.LabelService] != "" {
-		object = "service " + vs.Spec.ServiceName
-	}
 	var ports []string
 	for _, target := range cluster.SpecPorts(vs) {
 		ports = append(ports, "it has "+target.Name())
 	}
 	protocol := cmp.Or(q.Target.Protocol, "TCP")
-	patch := fmt.Sprintf(`{"op":"add","path":"/spec/ports/-","value":{"name":"port-%d-%s","port":%[1]d,"protocol":%[3]q}}`,
-		q.Target.Port, strings.ToLower(protocol), protocol)
-	// Only a single port may be unnamed.
-	if len(vs.Spec.Ports) == 1 && vs.Spec.Ports[0].Name == "" {
-		patch = fmt.Sprintf(`{"op":"add","path":"/spec/ports/0/name","value":"port-%d"},%s`, vs.Spec.Ports[0].Port, patch)
-	}
+	entry := fmt.Sprintf(`{"name":"port-%d-%s","port":%[1]d,"protocol":%[3]q}`, q.Target.Port, strings.ToLower(protocol), protocol)
 	return failure(CausePortNotExposed, "VirtualServer %s/%s has the address, but not this port", vs.Namespace, vs.Name).with(ports...).
-		fix(sectionToDirector, "Add the port", "kubectl -n %s patch %s --type=json -p '[%s]'", vs.Namespace, object, patch)
+		do(remedy.ToDirector, "Add the port", remedy.SetField{Field: remedy.Ports, Append: entry})
 }
 
 // explainNodePort replaces the remedy of portNotExposed if the target's port is a nodePort.
@@ -42,7 +34,7 @@ func explainNodePort(f finding, target telemetry.Target, services []corev1.Servi
 			right := Query{Target: target}
 			right.Target.Port = uint16(port.Port)
 			return f.with(fmt.Sprintf("%d is a nodePort of Service %s, which is only for the nodes' addresses", port.NodePort, services[i].Name)).
-				fix(sectionToDirector, fmt.Sprintf("On the VIP, use port %d", port.Port), "%s", WhyCommand(right.String()))
+				fix(remedy.ToDirector, fmt.Sprintf("On the VIP, use port %d", port.Port), "%s", WhyCommand(right.String()))
 		}
 	}
 	return f
@@ -55,15 +47,12 @@ func hasProtocol(port corev1.ServicePort, protocol string) bool {
 
 // correctTargetPort adds the name of a Service's targetPort, which directors do not know.
 func (e *evidence) correctTargetPort(f finding) finding {
-	if e.vs.Labels[v1alpha1.LabelService] == "" {
-		return f.fix(sectionNotReady, "Correct the VirtualServer", "%s", e.kubectl("edit"))
-	}
-	remedy := "Correct the Service's targetPort"
 	for _, port := range e.objects.ports {
 		isTarget := port.Port == int32(e.target.Port) && hasProtocol(port, e.target.Protocol)
 		if name := port.TargetPort.StrVal; isTarget && name != "" {
-			remedy = fmt.Sprintf("Compare the Service's targetPort %q with the names of the pods' ports", name)
+			text := fmt.Sprintf("Compare the Service's targetPort %q with the names of the pods' ports", name)
+			return f.do(remedy.NotReady, text, remedy.SetField{Field: remedy.Ports})
 		}
 	}
-	return f.fix(sectionNotReady, remedy, "kubectl -n %s edit service %s", e.vs.Namespace, e.vs.Spec.ServiceName)
+	return f
 }

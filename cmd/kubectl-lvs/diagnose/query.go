@@ -17,7 +17,7 @@ type Query struct {
 	// Namespace applies to VirtualServer and Service.
 	Namespace, VirtualServer, Service string
 	Target                            telemetry.Target
-	// Client is compared with sourceRanges and the active director's firewall.
+	// Client is compared with sourceRanges, deniedSources and the active director's firewall.
 	Client netip.Addr
 	// ClientDropped means that a trace saw its packets enter a director, and not leave.
 	ClientDropped bool

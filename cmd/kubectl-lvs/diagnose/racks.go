@@ -5,6 +5,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
@@ -29,22 +30,17 @@ func (e *evidence) dropRemoteProbes() {
 	}
 }
 
-func (e *evidence) preferRack(f finding) finding {
-	return changePool(e.state, f, e.vs.Spec.DirectorPoolName, poolChange{
-		section: sectionNotReady, action: "Give the directors of that rack a higher priority with", field: "election.priorities",
-	})
-}
-
 // notAdjacent names a director in another rack that reaches the servers, because clients may then see no fault.
 func (e *evidence) notAdjacent(f finding) finding {
 	for i := range e.pool {
 		d := &e.pool[i]
 		port := e.ports.Find(directorOn(d.Name), e.target)
 		if port != nil && e.inOtherRack(d) && slices.ContainsFunc(port.Servers, func(s telemetry.Server) bool { return s.Weight > 0 }) {
-			return e.preferRack(f.with(d.Name + " in another rack reaches the servers, and can forward the VIP; with DR, it is not spread"))
+			return f.with(d.Name + " in another rack reaches the servers, and can forward the VIP; with DR, it is not spread").
+				use(e.site().ForReason(v1alpha1.ReasonDifferentNetwork))
 		}
 	}
-	return f.fix(sectionNotReady, "Correct the VirtualServer", "%s", e.kubectl("edit"))
+	return f
 }
 
 func brokenTunnel(node string, halfOpen int) finding {
@@ -60,10 +56,7 @@ func (e *evidence) silentTunnel(h *hop, observed string) finding {
 	return allowTunnel(h.name, failure(CauseTunnelBroken, "%s, and no packet is known to pass the tunnel to %s", observed, h.name))
 }
 
-func allowTunnel(node string, f finding) finding {
-	return f.fix(sectionNAT, "Allow IPIP (IP protocols 4 and 41) to the node, and the VIP as a source from it. Until then, drain the node",
-		"kubectl lvs drain node/%s", node)
-}
+func allowTunnel(node string, f finding) finding { return f.use(remedy.AllowTunnel(node)) }
 
 func unusedTunnels(hops []hop) (details []string) {
 	for i := range hops {

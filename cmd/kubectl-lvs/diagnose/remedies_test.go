@@ -81,7 +81,7 @@ func TestRemediesDoNotDependOnMessages(t *testing.T) {
 		"dropped replies, with the command only in the reason": {func(w *world, server *telemetry.Server) {
 			w.vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodNAT
 			server.Reason = "RepliesDropped: chain x on node a drops replies; allow them: ufw route allow"
-		}, "RepliesDropped", "ufw route allow"},
+		}, "RepliesDropped", "kubectl -n shop describe virtualservers.lvs-operator.io web"},
 		"firewall": {func(w *world, _ *telemetry.Server) {
 			w.probes["b"].Through = telemetry.Silent
 			w.probes["a"].Firewall = &telemetry.Chain{Advice: reworded, Command: "ufw allow"}

@@ -4,11 +4,12 @@ import (
 	"fmt"
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
 // Troubleshooting is the page that Problem.Link points into.
-const Troubleshooting = "https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md"
+const Troubleshooting = remedy.Troubleshooting
 
 // Status is the result of a step, a path or a report.
 type Status string
@@ -52,6 +53,9 @@ type Path struct {
 	AnswersFrom string `json:"answersFrom,omitempty"`
 	// Summary states the result in a sentence.
 	Summary string `json:"summary"`
+
+	// remedy is the input of advise.
+	remedy remedy.Remedy
 }
 
 // Step is one stage of a packet's path.
@@ -102,31 +106,13 @@ const (
 	CauseHandshakesStall    = "HandshakesStall"
 )
 
-// Sections of the troubleshooting page.
-const (
-	sectionNoDirector = "no-director-is-running"
-	sectionNoAddress  = "a-service-has-no-external-ip"
-	sectionNotReady   = "a-virtualserver-is-not-ready"
-	sectionTwoHosts   = "two-hosts-answer-for-a-vip"
-	sectionToDirector = "packets-do-not-reach-ipvs"
-	sectionServer     = "a-real-server-does-not-accept-connections"
-	sectionNode       = "a-node-does-not-forward-to-its-pods"
-	sectionBGP        = "a-bgp-session-is-down"
-	sectionNAT        = "nat-or-a-tunnel-does-not-work"
-	sectionEgress     = "pods-do-not-connect-from-the-vip"
-	sectionReplies    = "replies-do-not-reach-the-client"
-
-	sectionHostPort    = "another-application-answers"
-	sectionNetwork     = "the-network-drops-forwarded-packets"
-	sectionReversePath = "a-firewall-drops-ipv6-traffic"
-)
-
 // finding is what a step returns.
 type finding struct {
 	status   Status
 	untested bool
 	observed []string
 	problem  *Problem
+	remedy   remedy.Remedy
 }
 
 func found(status Status, format string, args ...any) finding {
@@ -139,18 +125,10 @@ func untested(status Status, format string, args ...any) finding {
 	return f
 }
 
-// failure starts a failed finding, which fix completes.
+// failure returns a failed finding. See use for its remedy.
 func failure(cause, format string, args ...any) finding {
 	f := found(Failed, format, args...)
 	f.problem = &Problem{Cause: cause}
-	return f
-}
-
-// fix adds the remedy. The command's arguments must be addresses or validated object names.
-func (f finding) fix(section, remedy, command string, args ...any) finding {
-	f.problem.Remedy = remedy
-	f.problem.Command = fmt.Sprintf(command, args...)
-	f.problem.Link = Troubleshooting + "#" + section
 	return f
 }
 
@@ -167,6 +145,7 @@ func (f finding) with(details ...string) finding {
 func (p *Path) add(name string, f finding) {
 	p.Steps = append(p.Steps, Step{Name: name, Status: f.status, Untested: f.untested, Observed: f.observed})
 	p.Status, p.Problem = worse(p.Status, f.status), f.problem
+	p.remedy = f.remedy
 	p.Summary = p.summarize()
 }
 

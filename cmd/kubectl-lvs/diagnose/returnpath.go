@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
@@ -95,7 +96,7 @@ func (e *evidence) stalledHandshakes(server *telemetry.Server, probe telemetry.S
 	onlyRoutedFail := probe.VIP == telemetry.Accepted && probe.OnLink.HalfOpen == 0
 	if onlyRoutedFail || probe.OnLink.Completed > 0 {
 		return failure(CauseNoReturnRoute, "clients behind a router "+opened, probe.Routed.HalfOpen, name).with(hints...).
-			fix(sectionReplies, "Give "+name+" a route to the clients through a router that accepts the VIP as a source",
+			fix(remedy.Replies, "Give "+name+" a route to the clients through a router that accepts the VIP as a source",
 				"ip route add CLIENTS via GATEWAY")
 	}
 	return e.followWithTrace(failure(CauseHandshakesStall, "clients "+opened, halfOpen, name).with(hints...))
@@ -104,7 +105,7 @@ func (e *evidence) stalledHandshakes(server *telemetry.Server, probe telemetry.S
 // followWithTrace completes a failure that the probes cannot locate.
 func (e *evidence) followWithTrace(f finding) finding {
 	return f.with("a firewall or a NetworkPolicy may drop the packets there, or the replies may be lost").
-		fix(sectionReplies, "Find the hop that loses the packets", "%s --trace", WhyCommand(e.target.String()))
+		fix(remedy.Replies, "Find the hop that loses the packets", "%s --trace", WhyCommand(e.target.String()))
 }
 
 // lostReplies detects the losses that have a known place: a node, a tunnel or NAT.
@@ -119,8 +120,7 @@ func (e *evidence) lostReplies() (finding, bool) {
 func (e *evidence) lostOnNode() (finding, bool) {
 	lost := func(node, observed string) (finding, bool) {
 		return failure(v1alpha1.ReasonAnswersLost, "%s: %s", node, observed).
-			fix(sectionReplies, "Allow the VIP as a source in the node's firewall, its network plugin and its switch port. Until then, drain the node",
-				"kubectl lvs drain node/%s", node), true
+			do(remedy.Replies, "Allow the VIP as a source in the node's firewall, its network plugin and its switch port", remedy.Drain{Node: node}), true
 	}
 	working := map[string]bool{}
 	for _, h := range e.hops() {

@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
@@ -24,7 +25,7 @@ func (e *evidence) filteredClients() (finding, bool) {
 	for _, h := range e.hops() {
 		if h.filter.DropsAll() {
 			return failure(v1alpha1.ReasonReversePathFiltered, "%s", h.filter.Message).
-				fix(sectionReversePath, "Follow the message on "+h.name+", and check status.reversePathFilters",
+				fix(remedy.ReversePath, "Follow the message on "+h.name+", and check status.reversePathFilters",
 					"kubectl describe realservernodes.lvs-operator.io %s", h.name), true
 		}
 	}
@@ -32,8 +33,7 @@ func (e *evidence) filteredClients() (finding, bool) {
 	if probed || ready.Reason != v1alpha1.ReasonReversePathFiltered || !e.target.VIP.Is6() {
 		return finding{}, false
 	}
-	return failure(ready.Reason, "%s", ready.Message).
-		fix(sectionReversePath, "Follow the message, and check Ready", "%s", e.kubectl("describe")), true
+	return failure(ready.Reason, "%s", ready.Message), true
 }
 
 // filteredElsewhere reports the other filters. They are only notes, unless they are known to affect the client now.
@@ -86,7 +86,7 @@ func noteOn(filter telemetry.Filter) string {
 
 func filteredOn(node string, filter telemetry.Filter) finding {
 	return failure(conditions.FilterFailure(filter).Reason, "%s", filter.Message).
-		fix(sectionReversePath, "Change the filter on "+node+", and on the other directors", "%s", filter.Command)
+		do(remedy.ReversePath, "Change the filter on "+node+", and on the other directors", remedy.RunOnNode(filter.Command))
 }
 
 // filteredClientNode returns the client's node if that is a director that filters its own clients, or "".

@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
@@ -34,8 +34,7 @@ func (e *evidence) servers() finding {
 	up := len(e.inService(telemetry.RealServer))
 	switch sorry := e.inService(telemetry.SorryServer); {
 	case len(sorry) > 0, !e.isLive && ready.Reason == v1alpha1.ReasonQuorumLost && up == 0:
-		return failure(v1alpha1.ReasonQuorumLost, "too few real servers are up, so only the sorry server gets connections").with(details...).
-			fix(sectionNotReady, "Restore the servers, or lower the quorum", `%s --type=merge -p '{"spec":{"quorum":{"minimumWeight":1}}}'`, e.kubectl("patch"))
+		return failure(v1alpha1.ReasonQuorumLost, "too few real servers are up, so only the sorry server gets connections").with(details...)
 	case up > 0 && e.port.QuorumLost:
 		return found(OK, "%d of %d real servers get connections, which is below the quorum", up, len(all)).with(details...)
 	case up == 1 && e.vs.Spec.Floating != nil:
@@ -87,40 +86,44 @@ func describeServers(servers []telemetry.Server) (details []string) {
 // noServer explains why none of the real servers gets connections.
 func (e *evidence) noServer(all []telemetry.Server) finding {
 	if len(all) == 0 {
-		f := failure(v1alpha1.ReasonNoRealServers, "the VirtualServer has no real servers of the VIP's address family")
-		if selectsNodes(e.vs) {
-			return f.fix(sectionNotReady, "Label the nodes, or correct nodeSelector", "%s", e.kubectl("edit"))
-		}
-		if service := e.vs.Spec.ServiceName; service != "" {
-			return f.fix(sectionNotReady, "Start the pods, or correct the Service's selector", "kubectl -n %s edit service %s", e.vs.Namespace, service)
-		}
-		return f.fix(sectionNotReady, "Start the pods, or correct podSelector or realServers", "%s", e.kubectl("edit"))
+		return failure(v1alpha1.ReasonNoRealServers, "the VirtualServer has no real servers of the VIP's address family")
 	}
 	for _, server := range all {
 		if reason := causeOf(&server); slices.Contains(exclusions, reason) {
-			return e.remedy(failure(reason, "no real server is usable"))
+			return e.refine(failure(reason, "no real server is usable"))
 		}
 	}
 	first := func(state v1alpha1.ObservedState) int {
 		return slices.IndexFunc(all, func(s telemetry.Server) bool { return s.State == string(state) })
 	}
 	if i := first(v1alpha1.ObservedDown); i >= 0 {
-		f := failure(v1alpha1.ReasonAllRealServersDown, "no real server is up")
-		if strings.Contains(e.condition(v1alpha1.ConditionReady).Message, conditions.BlockedChecks) {
-			const remedy = "Repair the pods or the health check, or admit the director nodes in the NetworkPolicy. " +
-				"Unless the check selects a primary, you can also set whenAllFail to Overrule"
-			return f.with(conditions.BlockedChecks).fix(sectionNotReady, remedy, "kubectl -n %s describe networkpolicies", e.vs.Namespace)
-		}
-		if all[i].Pod != "" && cluster.SelectedNode(&all[i]) == "" {
-			return f.fix(sectionNotReady, "Repair the pods or the health check", "kubectl -n %s describe pod %s", e.vs.Namespace, all[i].Pod)
-		}
-		return f.fix(sectionNotReady, "Repair the servers, or correct the health check", "%s", e.kubectl("edit"))
+		return e.allDown(&all[i])
 	}
 	if first(v1alpha1.ObservedUnknown) >= 0 || first(v1alpha1.ObservedUp) >= 0 {
 		return found(Unknown, "the real servers are not in service yet")
 	}
-	return failure(CauseAllDrained, "all real servers are drained, disabled or terminating").
-		fix(sectionNotReady, "Enable one", "%s", cmp.Or(e.objects.enable, e.kubectl("edit")))
+	f := failure(CauseAllDrained, "all real servers are drained, disabled or terminating")
+	switch {
+	case e.objects.enable != "":
+		return f.fix(remedy.NotReady, "Enable one", "%s", e.objects.enable)
+	case e.vs.Spec.ServiceName != "":
+		return f.fix(remedy.NotReady, "Start a pod, or enable one and give it a weight", "kubectl -n %s get pods -o wide", e.vs.Namespace)
+	default:
+		return f.do(remedy.NotReady, "Enable one", remedy.SetField{})
+	}
+}
+
+func (e *evidence) allDown(server *telemetry.Server) finding {
+	f := failure(v1alpha1.ReasonAllRealServersDown, "no real server is up")
+	if server.Pod == "" || cluster.SelectedNode(server) != "" {
+		return f
+	}
+	text := "Repair the pods"
+	if len(e.vs.Spec.HealthChecks) > 0 {
+		text += " or the health check. If the check gets no answer, admit the director nodes in the NetworkPolicy. " +
+			"Unless the check selects a primary, you can also set whenAllFail to Overrule"
+	}
+	return f.fix(remedy.NotReady, text, "kubectl -n %s describe pod %s", e.vs.Namespace, server.Pod)
 }
 
 func (e *evidence) proxied() finding {
@@ -128,13 +131,11 @@ func (e *evidence) proxied() finding {
 	switch local := e.probes[directorOn(e.active)].Through; {
 	case e.objects.addressReady.Reason == v1alpha1.ReasonTrafficPolicyLocal:
 		// A probe proves nothing, because proxies exempt connections from nodes from the traffic policy.
-		return failure(e.objects.addressReady.Reason, "%s", e.objects.addressReady.Message).fix(sectionNotReady, "Change the traffic policy",
-			`kubectl -n %s patch service %s -p '{"spec":{"externalTrafficPolicy":"Cluster"}}'`, e.vs.Namespace, e.vs.Spec.ServiceName)
+		return failure(e.objects.addressReady.Reason, "%s", e.objects.addressReady.Message).use(e.site().ForAddress(v1alpha1.ReasonTrafficPolicyLocal))
 	case fromStandby == telemetry.Accepted, local == telemetry.Accepted:
 		return found(OK, "kube-proxy on %s accepts connections", e.active)
 	case failed(local), e.port.NoEndpoints:
-		return failure(v1alpha1.ReasonNoReadyEndpoints, "kube-proxy handles this port, and does not accept a connection on %s", e.active).
-			fix(sectionNotReady, "Check that the Service has the VIP and ready endpoints", "kubectl -n %s describe service %s", e.vs.Namespace, e.vs.Spec.ServiceName)
+		return failure(v1alpha1.ReasonNoReadyEndpoints, "kube-proxy handles this port, and does not accept a connection on %s", e.active)
 	default:
 		return found(Unknown, "kube-proxy handles this port, and was not tested")
 	}
@@ -206,7 +207,7 @@ func firstOf(problems []finding) finding {
 
 func (e *evidence) brokenServer(server *telemetry.Server, p telemetry.ServerProbe) (finding, bool) {
 	name := nameOf(server)
-	drain := func(f finding, remedy string) (finding, bool) { return e.drain(server, f, remedy), true }
+	drain := func(f finding, text string) (finding, bool) { return e.drain(server, f, text), true }
 	switch hasVIP := p.OtherPort == telemetry.Refused || p.OtherPort == telemetry.Accepted; {
 	case p.Absent:
 		return drain(failure(CauseServerUnreachable, "%s gets connections, but does not answer ARP or NDP", name),
@@ -244,32 +245,25 @@ func startApplication(vip netip.Addr) string {
 }
 
 // drain completes a failure that only the server's administrator can repair.
-func (e *evidence) drain(server *telemetry.Server, f finding, remedy string) finding {
-	return f.fix(sectionServer, remedy+". Until then, drain it", "kubectl lvs drain -n %s --virtualserver %s %s", e.vs.Namespace, e.vs.Name, server.Address.Addr())
+func (e *evidence) drain(server *telemetry.Server, f finding, text string) finding {
+	return f.do(remedy.Server, text, remedy.Drain{Server: server.Address.Addr()})
 }
 
-// withoutLastDrain replaces the advice to drain the only destination, which kubectl lvs drain refuses.
-func (e *evidence) withoutLastDrain(f finding) finding {
+// hasOnlyDestination reports whether a drain would leave the port without a server.
+func (e *evidence) hasOnlyDestination() bool {
 	destinations := slices.DeleteFunc(slices.Clone(e.port.Servers), func(s telemetry.Server) bool { return s.Weight == 0 || s.Via.IsValid() })
 	hasSpare := slices.ContainsFunc(e.port.Servers, func(s telemetry.Server) bool { return cluster.IsSpare(e.vs, &s) })
-	if f.problem == nil || len(destinations) > 1 || hasSpare {
-		return f
-	}
-	if repair, _, drains := strings.Cut(f.problem.Remedy, ". Until then, drain"); drains {
-		f.problem.Remedy = repair + ". Then test again"
-		f.problem.Command = WhyCommand(e.target.String())
-	}
-	return f
+	return len(destinations) <= 1 && !hasSpare
 }
 
 func (e *evidence) vipMissing(server *telemetry.Server, f finding) finding {
 	if server.Pod != "" {
-		return f.fix(sectionServer, "Check the agent on the pod's node, which adds the VIP", "kubectl describe realservernodes.lvs-operator.io")
+		return f.fix(remedy.Server, "Check the agent on the pod's node, which adds the VIP", "kubectl describe realservernodes.lvs-operator.io")
 	}
 	// "realserver run" with only this VIP would remove the host's other VIPs.
-	remedy := "Add the VIP to realserver's configuration on " + server.Address.Addr().String() + ". Until the next reboot, this has the same effect"
+	text := "Add the VIP to realserver's configuration on " + server.Address.Addr().String() + ". Until the next reboot, this has the same effect"
 	if e.target.VIP.Is6() {
-		return f.fix(sectionServer, remedy, "ip address add %s/128 dev lo preferred_lft 0", e.target.VIP)
+		return f.fix(remedy.Server, text, "ip address add %s/128 dev lo preferred_lft 0", e.target.VIP)
 	}
-	return f.fix(sectionServer, remedy, suppressARP+" && ip address add %s/32 dev lo", e.target.VIP)
+	return f.fix(remedy.Server, text, suppressARP+" && ip address add %s/32 dev lo", e.target.VIP)
 }

@@ -34,11 +34,11 @@ func TestRemediesForSelectedNodes(t *testing.T) {
 	}
 }
 
-func TestUnansweredChecksPointToANetworkPolicy(t *testing.T) {
+func TestChecksOfPodsPointToANetworkPolicy(t *testing.T) {
 	w := newWorld()
 	w.ports["a"].Servers = []telemetry.Server{{Kind: telemetry.RealServer, Address: podAddress, Pod: "web-1", State: "Down"}}
 	w.wantProblem(t, v1alpha1.ReasonAllRealServersDown, "describe pod web-1")
-	w.vs.Status.Conditions[2] = metav1.Condition{Type: "Ready", Status: "False", Reason: v1alpha1.ReasonAllRealServersDown, Message: conditions.BlockedChecks}
+	w.vs.Spec.HealthChecks = make([]v1alpha1.HealthCheck, 1)
 	w.wantProblem(t, v1alpha1.ReasonAllRealServersDown, "NetworkPolicy")
 	w.wantProblem(t, v1alpha1.ReasonAllRealServersDown, "Overrule")
 }

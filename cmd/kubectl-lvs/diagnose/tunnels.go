@@ -37,8 +37,8 @@ func (e *evidence) nodeTunnels() (finding, bool) {
 		// A firewall may drop only the probe, so this is no failure until clients fail too.
 		f := found(Unknown, "a probe gets no reply through the tunnel to node %s, and no client has recently completed a handshake there", h.name).
 			with("the node must accept IPIP and be able to send from the VIP, which a VPN usually prevents")
-		if remedy := ClusterProxyRemedy(e.state, e.vs); remedy != "" {
-			f = f.with(remedy)
+		if offer := e.site().ProxyOffer(); offer != "" {
+			f = f.with(offer)
 		}
 		return f, true
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/manual"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
 	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 )
@@ -35,10 +37,9 @@ type checklistItem struct {
 
 // Advise returns the items of the production checklist that an installation lacks, each named after its setting.
 func Advise(f *Facts, in *Installation) (results []Result) {
-	for _, item := range slices.Concat(componentItems(f, in), poolItems(f)) {
+	for _, item := range slices.Concat(componentItems(f, in), f.poolItemsByOwner()) {
 		if len(item.lacking) > 0 {
-			advice := f.byInstaller(item.advice, item.withoutChart())
-			results = append(results, Result{Name: item.setting, Status: Advice, Message: summarize(item.lacking) + ": " + advice})
+			results = append(results, Result{Name: item.setting, Status: Advice, Message: summarize(item.lacking) + ": " + item.advice})
 		}
 	}
 	if len(in.Gaps) > 0 {
@@ -68,20 +69,25 @@ func componentItems(f *Facts, in *Installation) []checklistItem {
 	namespace := "namespace " + f.Operator
 	return []checklistItem{
 		{
-			"monitoring.podMonitor", "has no PodMonitor; set it to true, or set monitoring.maxSeries if Prometheus finds the pods in another way",
+			"monitoring.podMonitor", "has no PodMonitor; " + f.byInstaller(
+				"set it to true, or set monitoring.maxSeries if Prometheus finds the pods in another way",
+				"create one, unless Prometheus finds the pods in another way; the series of workloads need the flag --metrics-max-series; "+
+					"see "+manual.Cite("docs/guides/monitoring.md")),
 			when(in.LacksPodMonitor, namespace),
 		},
 		{
-			"monitoring.prometheusRule", "has no PrometheusRule; set it to true or load alerts.yaml, or nothing reports that all directors are down",
+			"monitoring.prometheusRule", "has no PrometheusRule; " + f.byInstaller("set it to true or ", "") +
+				"load alerts.yaml, or nothing reports that all directors are down",
 			when(in.LacksPrometheusRule, namespace),
 		},
 		{
-			"services.withoutClass", "set it to true, or Services without a loadBalancerClass stay pending",
+			"services.withoutClass", "Services without a loadBalancerClass stay pending; " +
+				f.byInstaller("set it to true", "give it the flag --services-without-class"),
 			when(needsAddress && in.managerLacks("--services-without-class"), "the manager"),
 		},
 		{
-			"services.internalClients", "set it to Auto, so that pods and nodes use kube-proxy where they can; " +
-				"NetworkPolicies that select clients by label need ClusterProxy",
+			"services.internalClients", "pods and nodes could use kube-proxy; " +
+				f.byInstaller("set it to Auto", "give it the flag --internal-clients=Auto") + "; NetworkPolicies that select clients by label need ClusterProxy",
 			when(underusesKubeProxy(f, in), "the manager"),
 		},
 	}
@@ -127,10 +133,27 @@ func selectsPeersByLabel(policy networkingv1.NetworkPolicy) bool {
 	return slices.ContainsFunc(peers, func(peer networkingv1.NetworkPolicyPeer) bool { return peer.IPBlock == nil })
 }
 
-func poolItems(f *Facts) []checklistItem {
+// poolItemsByOwner names the field for the pools that no chart value changes. An item keeps the name that the checklist uses.
+func (f *Facts) poolItemsByOwner() []checklistItem {
+	var ofChart, others []v1alpha1.DirectorPool
+	for i := range f.Pools.Items {
+		if pool := &f.Pools.Items[i]; remedy.IsFromChart(pool) {
+			ofChart = append(ofChart, *pool)
+		} else {
+			others = append(others, *pool)
+		}
+	}
+	items := poolItems(f, others)
+	for i := range items {
+		items[i].advice = "in spec." + strings.TrimPrefix(items[i].setting, "pool.") + ": " + items[i].advice
+	}
+	return append(poolItems(f, ofChart), items...)
+}
+
+func poolItems(f *Facts, all []v1alpha1.DirectorPool) []checklistItem {
 	pools := func(lacks func(*v1alpha1.DirectorPool) bool) (names []string) {
-		for i := range f.Pools.Items {
-			names = append(names, when(lacks(&f.Pools.Items[i]), "DirectorPool "+f.Pools.Items[i].Name)...)
+		for i := range all {
+			names = append(names, when(lacks(&all[i]), "DirectorPool "+all[i].Name)...)
 		}
 		return names
 	}

@@ -42,6 +42,16 @@ func gatherComponents(ctx context.Context, c *cluster.Client) (cs Components) {
 	return cs
 }
 
+func (cs *Components) installer() cluster.Installer { return cluster.InstallerOf(cs.DaemonSets.Items) }
+
+// byInstaller chooses between the wording for chart values and that for plain manifests.
+func (f *Facts) byInstaller(withChart, withoutChart string) string {
+	if f.Components.installer() == cluster.Manifests {
+		return withoutChart
+	}
+	return withChart
+}
+
 // component is the director, the agent or the manager.
 type component struct {
 	// name is the manual's term, and label is the value of componentLabel.

@@ -29,6 +29,9 @@ func Ships(module string) bool {
 	return slices.Contains(append(IPVSModules(), "ip_vs_rr", "ip_vs_lc", "ip_vs_sh"), module)
 }
 
+// IsCommand reports whether a command configures Talos through its API, and so needs no shell on the node.
+func IsCommand(command string) bool { return strings.HasPrefix(command, "talosctl ") }
+
 // LoadCommand returns the command that loads modules now and at each boot. It has the placeholder NODE.
 func LoadCommand(modules []string) string {
 	command := "talosctl patch machineconfig --nodes NODE --mode=no-reboot"

@@ -2,12 +2,11 @@ package trace
 
 import (
 	"cmp"
-	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/diagnose"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
@@ -32,7 +31,7 @@ const (
 )
 
 func problem(cause string, likely ...string) *Problem {
-	return &Problem{Problem: diagnose.Problem{Cause: cause, Link: diagnose.Troubleshooting + "#read-a-trace"}, LikelyCauses: likely}
+	return &Problem{Problem: diagnose.Problem{Cause: cause}, LikelyCauses: likely}
 }
 
 // also adds a likely cause if it applies.
@@ -43,17 +42,27 @@ func (p *Problem) also(applies bool, likely string) *Problem {
 	return p
 }
 
-// next sets the command. Its arguments must be addresses, numbers or validated object names.
-func (p *Problem) next(remedy, command string, args ...any) *Problem {
-	p.Remedy = remedy
-	p.Command = fmt.Sprintf(command, args...)
+// next sets a remedy whose action is a remedy.Runf.
+func (p *Problem) next(text, command string, args ...any) *Problem {
+	p.remedy = remedy.Remedy{Section: remedy.Trace, Text: text, Action: remedy.Runf(command, args...)}
 	return p
 }
 
-// isAvoidedByProxy reports whether the problem points to a tunnel, an anti-spoofing filter or the return path.
-func (p *Problem) isAvoidedByProxy() bool {
-	causes := []string{diagnose.CauseDroppedByNetwork, v1alpha1.ReasonAnswersLost, CauseAsymmetricRoute}
-	return slices.Contains(causes, p.Cause) || slices.Contains(p.LikelyCauses, filtersVIP)
+func (p *Problem) nextOnNode(text string, command remedy.RunOnNode) *Problem {
+	p.remedy = remedy.Remedy{Section: remedy.Trace, Text: text, Action: command}
+	return p
+}
+
+// orProxy offers kube-proxy if that avoids the problem.
+func (p *Problem) orProxy(avoids bool) *Problem {
+	if avoids {
+		p.remedy.Action = remedy.OrProxy{Action: p.remedy.Action}
+	}
+	return p
+}
+
+func (r *route) showRoute() remedy.RunOnNode {
+	return remedy.RunOnNode("ip route get " + r.client.Addr().String())
 }
 
 func (p *Problem) nextNeighbor(e *evidence) *Problem {
@@ -61,8 +70,8 @@ func (p *Problem) nextNeighbor(e *evidence) *Problem {
 		"ip neighbor show %s", e.target.VIP)
 }
 
-func (p *Problem) nextTrace(e *evidence, remedy string) *Problem {
-	return p.next(remedy, "%s --trace --from ADDRESS", diagnose.WhyCommand(e.target.String()))
+func (p *Problem) nextTrace(e *evidence, text string) *Problem {
+	return p.next(text, "%s --trace --from ADDRESS", diagnose.WhyCommand(e.target.String()))
 }
 
 func nothingArrived(e *evidence, othersArrive bool) *Problem {
@@ -122,16 +131,17 @@ func notLocated(e *evidence, reason string) *Problem {
 
 func acknowledgmentLost(r *route) *Problem {
 	return problem(CauseAsymmetricRoute, oneWayFirewall).
-		next("On "+cmp.Or(r.last.node, r.e.nameOf(r.server))+", check that replies take the requests' router", "ip route get %s", r.client.Addr())
+		next("On "+cmp.Or(r.last.node, r.e.nameOf(r.server))+", check that replies take the requests' router", "ip route get %s", r.client.Addr()).
+		orProxy(true)
 }
 
 func droppedOnDirector(r *route) *Problem {
 	isFirstPacket := len(forwarded(r.director)) == 0
 	return problem(CauseDroppedOnDirector, "The firewall of "+r.director.node+" drops or rejects the client's packets.").
 		also(isFirstPacket, "The port has no server in service, or its server does not answer ARP or NDP.").
-		also(isFirstPacket, "The source ranges or the connection limit exclude the client.").
+		also(isFirstPacket, "The setting sourceRanges, deniedSources or connectionLimit excludes the client.").
 		also(isFirstPacket, "The node has no route to the client, so its reverse path filter drops them.").
-		next("On "+r.director.node+", look for the rule", "nft list ruleset")
+		nextOnNode("On "+r.director.node+", look for the rule", remedy.ListRules)
 }
 
 func droppedByNetwork(r *route) *Problem {
@@ -140,7 +150,7 @@ func droppedByNetwork(r *route) *Problem {
 		also(r.isTunneled(), blocksTunnel).
 		also(!r.isTunneled() && isFirstPacket, filtersClients).
 		also(!isFirstPacket, "A stateful filter of the hypervisor drops the director's packets, because replies bypass the director.").
-		next("Let the network pass these packets from "+r.director.node+", and trace again", "%s", r.command())
+		next("Let the network pass these packets from "+r.director.node+", and trace again", "%s", r.command()).orProxy(true)
 }
 
 // command repeats the trace.
@@ -163,7 +173,6 @@ func droppedOnNode(r *route) *Problem {
 // noAnswer covers a request that was last seen on its way to the server.
 func noAnswer(r *route) *Problem {
 	refused := len(r.e.everywhere(r.client).toClient().of(refusals...)) > 0 || r.e.own.wasRefused()
-	server := r.e.nameOf(r.server)
 	if r.isHidden() && !r.isReset() {
 		return lostAfterDirector(r)
 	}
@@ -182,6 +191,11 @@ func noAnswer(r *route) *Problem {
 			"A firewall at the server rejects the client.")
 	}
 	p.also(r.last.node != "" && !r.seesServer(), "The firewall of "+r.last.node+" stops the packets.")
+	return p.nextAtServer(r, refused).orProxy(r.delivery == toHost && !refused)
+}
+
+func (p *Problem) nextAtServer(r *route, refused bool) *Problem {
+	server := r.e.nameOf(r.server)
 	switch pod := r.e.servers[r.server].pod; {
 	case r.e.proxied:
 		return p.also(true, "kube-proxy has no working endpoint.").
@@ -202,14 +216,14 @@ func lostAfterDirector(r *route) *Problem {
 	return problem(CauseNotLocated, "The firewall of "+r.director.node+" drops or rejects the client's packets.").
 		also(r.e.proxied, "kube-proxy has no working endpoint.").
 		also(true, "The server does not answer, or a firewall or a policy protects it.").
-		next("On "+r.director.node+", look for a rule first", "nft list ruleset")
+		nextOnNode("On "+r.director.node+", look for a rule first", remedy.ListRules)
 }
 
 func replyDroppedOnNode(r *route) *Problem {
 	return problem(v1alpha1.ReasonAnswersLost,
 		r.last.node+" has no route to the client, or its next hop does not answer.",
 		"Its firewall or network plugin drops the replies, or changes their source.").
-		next("Check the route on "+r.last.node, "ip route get %s", r.client.Addr())
+		nextOnNode("Check the route on "+r.last.node, r.showRoute()).orProxy(true)
 }
 
 // replyMissing covers a SYN-ACK that the client did not get, after no earlier gap.
@@ -223,11 +237,11 @@ func replyMissing(r *route) *Problem {
 	case r.isAsymmetric():
 		route := "Replies leave through " + strings.Join(replies.interfaces(), ", ") + ", where a router or a VPN may drop them."
 		return problem(CauseAsymmetricRoute, route).
-			next("On "+r.last.node+", route replies through the VIP's network. This shows the present route", "ip route get %s", r.client.Addr())
+			nextOnNode("On "+r.last.node+", route replies through the VIP's network. This shows the present route", r.showRoute()).orProxy(true)
 	default:
 		return problem(v1alpha1.ReasonAnswersLost, filtersVIP, oneWayFirewall,
 			"The client's own firewall or reverse path filter drops the replies.").
-			next("Check the route on "+r.last.node+", and then the filters along it", "ip route get %s", r.client.Addr())
+			nextOnNode("Check the route on "+r.last.node+", and then the filters along it", r.showRoute()).orProxy(true)
 	}
 }
 

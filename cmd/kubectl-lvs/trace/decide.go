@@ -44,8 +44,8 @@ func decide(e *evidence) Report {
 	report.Status = shown.status
 	report.Hops = shown.hops
 	report.Problem = shown.problem
-	if shown.problem != nil && shown.problem.isAvoidedByProxy() {
-		shown.problem.Offer(e.proxyRemedy)
+	if shown.problem != nil {
+		shown.problem.Advise(&e.remedies, shown.problem.remedy)
 	}
 	report.Summary = summarize(e, shown, counts)
 	return report

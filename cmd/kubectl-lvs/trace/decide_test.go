@@ -9,7 +9,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/diagnose"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
@@ -180,8 +182,9 @@ func TestDiagnosisExplainsADirectorThatDoesNotForward(t *testing.T) {
 }
 
 func TestNetworkFaultsOfferTheProxy(t *testing.T) {
-	const offer = "Use kube-proxy"
-	ofService := func(e *evidence) { e.proxyRemedy = offer }
+	site := remedy.ForService(&cluster.State{}, "shop", "web")
+	offer := site.ProxyOffer()
+	ofService := func(e *evidence) { e.remedies = *site }
 	for packets, want := range map[string]bool{
 		sent: true, tunneled: true, answered: true, replied: true, answered + "worker <SYN-ACK out eth1;": true, toOutside: true,
 		arrived: false, onNode: false,

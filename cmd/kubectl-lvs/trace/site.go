@@ -6,7 +6,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
-	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/diagnose"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
@@ -25,8 +25,7 @@ type site struct {
 	usesBGP bool
 	// proxied and masqueraded connections leave the director with an address and a port that the trace does not know.
 	proxied, masqueraded bool
-	// proxyRemedy is the result of diagnose.ClusterProxyRemedy.
-	proxyRemedy string
+	remedies             remedy.Site
 }
 
 // server is a real server, or a node that forwards to its pods.
@@ -66,7 +65,7 @@ func describe(state *cluster.State, chosen *selection, ports cluster.Ports) site
 		s.directors[0], s.directors[i] = active, s.directors[0]
 	}
 	s.proxied = port.Proxied
-	s.proxyRemedy = diagnose.ClusterProxyRemedy(state, vs)
+	s.remedies = remedy.Site{State: state, VirtualServer: vs}
 	s.masqueraded = vs.Spec.NAT != nil && vs.Spec.NAT.ClientAddress == v1alpha1.ClientAddressMasqueraded
 	for i := range port.Servers {
 		s.addServer(state, &port.Servers[i])

@@ -11,8 +11,11 @@ import (
 	"slices"
 	"time"
 
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/diagnose"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/remedy"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
@@ -25,6 +28,7 @@ const (
 
 // Cluster is the part of cluster.Client that Run uses.
 type Cluster interface {
+	client.Reader
 	Ports(context.Context, *cluster.State, []cluster.Reporter, netip.Addr) (cluster.Ports, []string)
 	Trace(
 		context.Context, *cluster.State, []cluster.Reporter, telemetry.TraceQuery, func(int),
@@ -59,6 +63,8 @@ type Report struct {
 type Problem struct {
 	diagnose.Problem
 	LikelyCauses []string `json:"likelyCauses"`
+
+	remedy remedy.Remedy
 }
 
 // Run traces the attempts of the query's Client, or else a TCP connection from this machine. The report is nil if no
@@ -81,6 +87,7 @@ func Run(ctx context.Context, c Cluster, state *cluster.State, q diagnose.Query,
 	} else if e, err = t.connectThroughNAT(ctx); err != nil {
 		return nil, nil, err
 	}
+	e.remedies.FindTalos(ctx, c)
 	report := decide(e)
 	return &report, append(gaps, t.gaps...), ctx.Err()
 }
@@ -105,9 +112,9 @@ func (t *tracer) capture(ctx context.Context, q telemetry.TraceQuery, during fun
 	return byNode
 }
 
-func (t *tracer) observe(ctx context.Context, client netip.Addr, o Options) *evidence {
-	e := &evidence{site: t.site, client: client, window: startMargin + o.Wait + settleTime}
-	e.traces = t.capture(ctx, telemetry.TraceQuery{Client: client}, func(capturing int) {
+func (t *tracer) observe(ctx context.Context, source netip.Addr, o Options) *evidence {
+	e := &evidence{site: t.site, client: source, window: startMargin + o.Wait + settleTime}
+	e.traces = t.capture(ctx, telemetry.TraceQuery{Client: source}, func(capturing int) {
 		if capturing == 0 {
 			return
 		}
