@@ -2,7 +2,6 @@ package service
 
 import (
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -118,10 +117,6 @@ func trimServer(vs *v1alpha1.VirtualServer) {
 		kept.OwnerReferences = []metav1.OwnerReference{*owner}
 	}
 	vs.ObjectMeta = kept
-	if display := vs.Status.Display; len(vs.Status.ForwardingMethods) == 0 && display != nil && display.Methods != "" {
-		// During an upgrade, directors of 0.9.0 write only the column. Missing direct routing there would end connections later.
-		vs.Status.ForwardingMethods = strings.Split(display.Methods, ",")
-	}
 	// Package forwarding needs to know only whether these fields are set.
 	if len(vs.Spec.HealthChecks) > 0 {
 		vs.Spec.HealthChecks = []v1alpha1.HealthCheck{{}}

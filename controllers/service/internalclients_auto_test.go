@@ -157,11 +157,15 @@ func TestAutoOutlastsPods(t *testing.T) {
 	}
 }
 
+// The manager reads a VirtualServer from the API server before it writes it, so this does not use the cache.
 func TestDirectRoutingIsFoundInTheStatusOfVersion090(t *testing.T) {
-	vs := &newAutoFixture(t, web("web")).servers()[0]
+	s := newAutoFixture(t, web("web"))
+	vs := &s.servers()[0]
+	vs.Status.ObservedGeneration = vs.Generation
 	vs.Status.Display = &v1alpha1.VirtualServerDisplay{Methods: "DR,Node"}
-	trimServer(vs)
-	if !forwarding.ReportsDirectRouting(vs) {
-		t.Errorf("the cached status has the methods %q", vs.Status.ForwardingMethods)
+	vs.Status.RealServers = []v1alpha1.RealServerStatus{{Address: "10.0.0.1", Pod: "web-1", State: v1alpha1.ObservedUp, Weight: 1}}
+	if err := s.api.Status().Update(t.Context(), vs); err != nil {
+		t.Fatal(err)
 	}
+	s.wantAuto(byDirectors)
 }

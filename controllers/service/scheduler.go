@@ -50,7 +50,7 @@ func (view *serviceView) needsRemoval(desired, stored *v1alpha1.VirtualServer) b
 	switch method := desired.Spec.ForwardingMethod; {
 	case method != "" || stored == nil:
 		return method == v1alpha1.ForwardingMethodDR
-	case len(stored.Status.ForwardingMethods) == 0:
+	case len(forwarding.ReportedMethods(stored)) == 0:
 		// The pods determine the method. Without any, the previous choice stays, because a change can end connections.
 		return stored.Annotations[annotationScheduler] == ""
 	default:

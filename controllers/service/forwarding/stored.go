@@ -2,6 +2,7 @@ package forwarding
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
@@ -80,5 +81,13 @@ func whyPodsNeedDirectors(vs *v1alpha1.VirtualServer) string {
 
 // ReportsDirectRouting reports whether the directors reach a real server with DR.
 func ReportsDirectRouting(vs *v1alpha1.VirtualServer) bool {
-	return slices.Contains(vs.Status.ForwardingMethods, string(v1alpha1.ForwardingMethodDR))
+	return slices.Contains(ReportedMethods(vs), string(v1alpha1.ForwardingMethodDR))
+}
+
+// ReportedMethods returns the forwarding methods in a status. Directors of 0.9.0 write only the column.
+func ReportedMethods(vs *v1alpha1.VirtualServer) []string {
+	if display := vs.Status.Display; len(vs.Status.ForwardingMethods) == 0 && display != nil && display.Methods != "" {
+		return strings.Split(display.Methods, ",")
+	}
+	return vs.Status.ForwardingMethods
 }
