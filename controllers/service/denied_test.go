@@ -123,3 +123,12 @@ func TestEditsStayUntilTheirFieldsAreDeclared(t *testing.T) {
 		}
 	}
 }
+
+func TestMistakeAfterAnAnnotationWithOnlyComments(t *testing.T) {
+	s := newFixture(t, "192.0.2.1")
+	s.create(web("web", balanced("# scheduler: rr")))
+	s.settle("web")
+	s.edit("web", balanced("deniedSources: [10.0.0.1]\nschedular: rr"))
+	s.wantDenied("10.0.0.1")
+	s.wantWarning("a Service cannot declare the field")
+}

@@ -82,7 +82,8 @@ func (w writer) withDenials(ctx context.Context, kept settings, text string) (s 
 		if len(denied) == len(good) {
 			break
 		}
-		trial := maps.Clone(kept)
+		trial := settings{}
+		maps.Copy(trial, kept) // A text with only comments gives a nil map.
 		trial[fieldDeniedSources] = denied
 		if mistake, err := w.validate(ctx, trial); err != nil || mistake == "" {
 			return trial, fmt.Sprintf("; despite the mistake, deniedSources is in effect with %d valid entries", len(denied)), err
