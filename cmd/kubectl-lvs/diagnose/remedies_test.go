@@ -112,3 +112,32 @@ func TestRemediesDoNotDependOnMessages(t *testing.T) {
 		})
 	}
 }
+
+func TestRemedyForAServiceThatExceedsALimit(t *testing.T) {
+	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"}}
+	for _, reason := range []string{"SourceRangesInvalid", "TooLong"} {
+		service.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionAddressReady, Status: metav1.ConditionFalse, Reason: reason}}
+		w := newWorld()
+		w.Reader = onlyService{service: service}
+		report, err := Run(t.Context(), w, &w.state, Query{Namespace: "shop", Service: "web"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := report.Paths[0].Problem; got == nil || got.Command != "kubectl -n shop edit service web" {
+			t.Errorf("%s: problem = %+v, want an edit of the Service", reason, got)
+		}
+	}
+}
+
+// onlyService is an API server that has this Service.
+type onlyService struct {
+	drainedObject
+	service *corev1.Service
+}
+
+func (o onlyService) Get(_ context.Context, _ client.ObjectKey, into client.Object, _ ...client.GetOption) error {
+	if service, ok := into.(*corev1.Service); ok {
+		o.service.DeepCopyInto(service)
+	}
+	return nil
+}

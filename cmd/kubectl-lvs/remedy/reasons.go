@@ -184,6 +184,13 @@ func (s *Site) addresses() map[string]Remedy {
 		ipam.ReasonTooManyRequests: {
 			NoAddress, "Delete the pending Services that cannot get an address", Runf("kubectl -n %s get services", s.VirtualServer.Namespace),
 		},
+		// Package controllers/service defines these three.
+		"SourceRangesInvalid": {NoAddress, "Correct the Service's source ranges", SetField{Field: SourceRanges}},
+		"TooLong":             {NoAddress, "Shorten the setting that the message names", SetField{}},
+		"NameInUse": {
+			NoAddress, "Delete the VirtualServer that the message names, or recreate it with another name",
+			Runf("kubectl -n %s get virtualservers.lvs-operator.io", s.VirtualServer.Namespace),
+		},
 		v1alpha1.ReasonNotAnnounced:        {NoDirector, "Resolve the directors' conditions", Run("kubectl describe directors.lvs-operator.io")},
 		v1alpha1.ReasonAddressOutsideRange: {NoAddress, "Move each Service to another address, or add its present one to", ranges},
 		v1alpha1.ReasonTrafficPolicyLocal: {

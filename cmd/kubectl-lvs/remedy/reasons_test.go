@@ -14,8 +14,8 @@ import (
 // failingReasons reads the comments from which the reference of conditions is generated. uses matches a line of their lists.
 func failingReasons(t *testing.T, uses string) (reasons []string) {
 	t.Helper()
-	declaration := regexp.MustCompile(`(?m)^\s*//   - (?:` + uses + `).*\n(?:\s*//.*\n)*\s*(?:const )?Reason\w+ += "(\w+)"`)
-	for _, directory := range []string{"api/v1alpha1", "internal/ipam"} {
+	declaration := regexp.MustCompile(`(?m)^\s*//   - (?:` + uses + `).*\n(?:\s*//.*\n)*\s*(?:const )?[Rr]eason\w+ += "(\w+)"`)
+	for _, directory := range []string{"api/v1alpha1", "internal/ipam", "controllers/service"} {
 		files, _ := filepath.Glob("../../../" + directory + "/*.go") // The pattern is valid.
 		for _, file := range files {
 			text, err := os.ReadFile(file)
