@@ -141,3 +141,19 @@ func (o onlyService) Get(_ context.Context, _ client.ObjectKey, into client.Obje
 	}
 	return nil
 }
+
+func TestRemedyForAnEditOfAGeneratedVirtualServer(t *testing.T) {
+	w := newWorld()
+	w.vs.Labels = map[string]string{v1alpha1.LabelService: "web"}
+	w.vs.Spec.ServiceName = "web"
+	w.vs.Spec.RealServers = []v1alpha1.RealServer{{Address: "192.0.2.21"}}
+	w.vs.Status.Conditions[0] = metav1.Condition{Type: "Accepted", Status: "False", Reason: v1alpha1.ReasonRealServerIsDirector}
+	w.Reader = drainedObject{}
+	report, err := Run(t.Context(), w, &w.state, Query{Target: telemetry.Target{VIP: netip.MustParseAddr("192.0.2.1")}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := report.Paths[0].Problem; got == nil || got.Command != "kubectl -n shop edit virtualservers.lvs-operator.io web" {
+		t.Errorf("problem = %+v, want an edit of the VirtualServer, because the Service does not have its realServers", got)
+	}
+}

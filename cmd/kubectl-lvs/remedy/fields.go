@@ -36,6 +36,8 @@ type SetField struct {
 
 func (f SetField) render(s *Site, text string) (sentence, command string) {
 	switch vs := s.VirtualServer; {
+	case s.isOfService() && f.Field == "" && s.hasEdits():
+		return text + ". This VirtualServer has its own servers or health checks. Change its other settings in the Service", s.Kubectl("edit")
 	case s.isOfService() && !s.keepsEdit(f.Field):
 		return f.inService(s, text)
 	case vs.Namespace == s.State.Operator && IsFromChart(vs):
@@ -101,6 +103,12 @@ func (s *Site) isOfService() bool {
 func (s *Site) keepsEdit(field Field) bool {
 	declared := strings.Split(s.VirtualServer.Annotations[v1alpha1.AnnotationDeclaredFields], ",")
 	return slices.Contains([]Field{DeniedSources, Quorum, HealthChecks}, field) && !slices.Contains(declared, string(field))
+}
+
+// hasEdits reports whether a Service's VirtualServer has servers or health checks that the Service does not show.
+func (s *Site) hasEdits() bool {
+	spec := &s.VirtualServer.Spec
+	return len(spec.RealServers) > 0 || spec.SorryServer != nil || spec.PodSelector != nil || len(spec.HealthChecks) > 0 && s.keepsEdit(HealthChecks)
 }
 
 // Kubectl returns a command for the VirtualServer. To change it, use SetField.
