@@ -77,7 +77,11 @@ func (k GuardKey) String() string {
 		return "guard refuses " + service + " to " + string(k.Refused)
 	}
 	if k.Limits() {
-		return fmt.Sprintf("guard limits %s to %d of %s %d", service, k.Limit.PerSecond, protocolName(k.Limit.Of.Protocol), k.Limit.Of.Number)
+		text := fmt.Sprintf("guard limits %s to %d of %s %d", service, k.Limit.PerSecond, protocolName(k.Limit.Of.Protocol), k.Limit.Of.Number)
+		if k.Limit.PerClient > 0 {
+			text += fmt.Sprint(" ", perClient, " ", k.Limit.PerClient)
+		}
+		return text
 	}
 	for _, flag := range k.flags() {
 		if *flag.set {
@@ -142,7 +146,7 @@ func compareGuard(a, b GuardKey) int {
 	return cmp.Or(a.VIP.Compare(b.VIP), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port),
 		compareBools(a.Marked, b.Marked), cmp.Compare(a.Refused, b.Refused), compareBools(a.Proxied, b.Proxied),
 		compareBools(a.Internal, b.Internal), cmp.Compare(a.For.Protocol, b.For.Protocol), cmp.Compare(a.For.Number, b.For.Number),
-		cmp.Compare(a.Limit.PerSecond, b.Limit.PerSecond),
+		cmp.Compare(a.Limit.PerSecond, b.Limit.PerSecond), cmp.Compare(a.Limit.PerClient, b.Limit.PerClient),
 		cmp.Compare(a.Limit.Of.Protocol, b.Limit.Of.Protocol), cmp.Compare(a.Limit.Of.Number, b.Limit.Of.Number),
 		cmp.Compare(a.EndPort, b.EndPort), compareBools(a.Masqueraded, b.Masqueraded), compareBools(a.Remote, b.Remote), compareBools(a.Stateful, b.Stateful))
 }

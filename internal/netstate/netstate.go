@@ -201,6 +201,8 @@ type GuardKey struct {
 // Limit is a rate of new connections that several ports of a VIP share.
 type Limit struct {
 	PerSecond uint32
+	// PerClient, if not zero, is the rate for each IPv4 address or IPv6 /64.
+	PerClient uint32
 	// Of is the first of those ports.
 	Of ServicePort
 }

@@ -9,12 +9,16 @@ import (
 	"time"
 )
 
-// UnmarshalText parses the format of MarshalText, and ignores empty lines and lines that start with
+// UnmarshalText parses the format of MarshalText, and ignores empty lines and other lines that start with
 // #. On an unknown token or a duplicate entry it returns ErrText with the line number, and leaves
 // the state unchanged.
 func (s *State) UnmarshalText(text []byte) error {
 	parsed := New()
-	for i, line := range strings.Split(string(text), "\n") {
+	lines := strings.Split(string(text), "\n")
+	for i, line := range lines {
+		if i+1 < len(lines) && strings.HasPrefix(lines[i+1], continuation+" "+perClient) {
+			line += strings.TrimPrefix(lines[i+1], continuation)
+		}
 		tokens := strings.Fields(line)
 		if len(tokens) == 0 || strings.HasPrefix(tokens[0], "#") {
 			continue
@@ -177,6 +181,7 @@ func (r *tokenReader) limit() GuardKey {
 		r.fail("a limit needs a rate and a port")
 	}
 	k.Limit.Of = ServicePort{Protocol: r.protocol(), Number: uint16(r.number(math.MaxUint16))}
+	k.Limit.PerClient = uint32(r.optionalNumber(perClient, math.MaxUint32, 0))
 	return k
 }
 

@@ -16,11 +16,20 @@ import (
 // ErrText means that a state cannot be formatted, or that a text cannot be parsed.
 var ErrText = errors.New("invalid state text")
 
+const (
+	// continuation starts a line that continues the previous one. Release 0.9.0 rejects unknown tokens,
+	// but skips this line as a comment, and so can read the rest after a rollback.
+	continuation = "#+"
+	perClient    = "per-client"
+)
+
 // MarshalText writes one entry per line in canonical order, in a format similar to `ipvsadm -Sn`:
 //
 //	guard 192.0.2.1
 //	guard TCP 192.0.2.1:80
 //	guard refuses TCP 192.0.2.1:80 to 10.0.0.0-10.0.0.255
+//	guard limits TCP 192.0.2.1:80 to 5000 of TCP 80
+//	#+ per-client 20
 //	guard proxied TCP 192.0.2.1:8080
 //	guard internal TCP 192.0.2.1:80
 //	guard masqueraded UDP 192.0.2.1:5000 through 5100
@@ -153,5 +162,5 @@ func (w *textWriter) guard(k GuardKey) {
 	if k.Refused != "" && !k.refuses() {
 		w.fail("%s has an invalid address range, or combines it with another attribute", k)
 	}
-	w.line(k.String())
+	w.line(strings.Replace(k.String(), " "+perClient, "\n"+continuation+" "+perClient, 1))
 }

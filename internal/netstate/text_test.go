@@ -218,3 +218,20 @@ func FuzzUnmarshalText(f *testing.F) {
 		}
 	})
 }
+
+// Release 0.9.0 skips the lines that start with #, and must understand all others.
+func TestLimitPerClientIsStoredInAComment(t *testing.T) {
+	const text = "guard limits TCP 192.0.2.1:80 to 500 of TCP 80\n#+ per-client 20\nguard limits TCP 192.0.2.1:81 to 500 of TCP 81\n"
+	var state State
+	if err := state.UnmarshalText([]byte(text)); err != nil {
+		t.Fatal(err)
+	}
+	for k := range state.Guard {
+		if want := map[uint16]uint32{80: 20}[k.Port]; k.Limit.PerClient != want {
+			t.Errorf("%s: want the rate %d for each client", k, want)
+		}
+	}
+	if got, err := state.MarshalText(); err != nil || string(got) != text {
+		t.Errorf("MarshalText() = %q, %v; want %q", got, err, text)
+	}
+}

@@ -22,7 +22,9 @@ func (s *Snapshot) qualifiers(vs *parsed.VirtualServer, marked bool) (entries []
 	}
 	if rate := vs.Policy.ConnectionsPerSecond; rate > 0 {
 		first := vs.PortGroups()[0][0]
-		limit := netstate.Limit{PerSecond: rate, Of: netstate.ServicePort{Protocol: first.Protocol, Number: first.Number}}
+		limit := netstate.Limit{
+			PerSecond: rate, PerClient: vs.Policy.ClientConnectionsPerSecond, Of: netstate.ServicePort{Protocol: first.Protocol, Number: first.Number},
+		}
 		entries = append(entries, netstate.GuardKey{Limit: limit})
 	}
 	for _, clients := range s.refusedClients(vs) {

@@ -71,9 +71,9 @@ func addService(t *rapid.T, s netstate.State, vip netip.Addr) {
 	}
 	if rate := rapid.Uint32Range(0, 2).Draw(t, "limit"); !k.Marked && rate > 0 {
 		limited := netstate.GuardKey{VIP: vip, Protocol: k.Protocol, Port: k.Port}
-		limited.Limit = netstate.Limit{PerSecond: 3 - rate, Of: netstate.ServicePort{Protocol: netstate.TCP, Number: 80}}
+		limited.Limit = netstate.Limit{PerSecond: 3 - rate, PerClient: 2 - rate, Of: netstate.ServicePort{Protocol: netstate.TCP, Number: 80}}
 		delete(s.Guard, limited) // The port may have been drawn before, with the other rate.
-		limited.Limit.PerSecond = rate
+		limited.Limit.PerSecond, limited.Limit.PerClient = rate, rate-1
 		s.Guard[limited] = netstate.Present{}
 	}
 	// A marked service and its unmarked counterpart share their source ranges.

@@ -119,6 +119,8 @@ func needsGuard(vs *parsed.VirtualServer) string {
 	switch {
 	case len(vs.SourceRanges) > 0:
 		return "sourceRanges"
+	case len(vs.DeniedSources) > 0:
+		return "deniedSources"
 	case vs.Policy.ConnectionsPerSecond > 0:
 		return "connectionLimit"
 	case vs.Method == v1alpha1.ForwardingMethodNAT:

@@ -65,6 +65,8 @@ type VirtualServer struct {
 	Drained    DrainedServers
 	// SourceRanges is empty if all clients may connect.
 	SourceRanges iprange.Ranges
+	// DeniedSources take precedence over SourceRanges.
+	DeniedSources iprange.Ranges
 	// ProxiesInternal means that the cluster's service proxy handles clients on a director's node.
 	ProxiesInternal bool
 }
@@ -138,6 +140,10 @@ func readClients(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 			return fmt.Errorf("sourceRanges: %w", err)
 		}
 		vs.SourceRanges = append(vs.SourceRanges, clients)
+	}
+	if len(spec.DeniedSources) > 0 {
+		// The API admits a reversed range as an empty one. Refusing it would end the connections of all clients.
+		vs.DeniedSources = iprange.ParseAll(spec.DeniedSources)
 	}
 	return nil
 }

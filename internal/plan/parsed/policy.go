@@ -47,6 +47,8 @@ type Policy struct {
 	MaxReportedWeight uint32
 	// ConnectionsPerSecond is 0 without a limit.
 	ConnectionsPerSecond uint32
+	// ClientConnectionsPerSecond is 0 without a limit for each client.
+	ClientConnectionsPerSecond uint32
 }
 
 func readPolicy(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
@@ -70,6 +72,7 @@ func readPolicy(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 	p.Floating = spec.Floating
 	if spec.ConnectionLimit != nil {
 		p.ConnectionsPerSecond = uint32(max(spec.ConnectionLimit.PerSecond, 0))
+		p.ClientConnectionsPerSecond = uint32(max(spec.ConnectionLimit.PerClientPerSecond, 0))
 	}
 	p.KeepUDP = KeepsUDPFlows(spec)
 	if spec.Drain != nil && spec.Drain.Timeout != nil {
