@@ -37,6 +37,8 @@ type Guard struct {
 	writeMu sync.Mutex
 	// installed holds the guard.Features of the last successful write.
 	installed atomic.Uint32
+	// cleanup deletes what an earlier process has left.
+	cleanup sync.Once
 
 	mu     sync.Mutex
 	config guardConfig
@@ -114,6 +116,7 @@ func (g *Guard) reconcile(ctx context.Context) error {
 		return err
 	}
 	g.installed.Store(uint32(settings.Features))
+	g.cleanup.Do(g.nft.DeleteUnusedClientLimits)
 	// Index the entries, so that obsolete ones are found without an audit.
 	for _, k := range adopted {
 		g.index.record(netstate.GuardChange{Verb: netstate.Add, Entry: k})

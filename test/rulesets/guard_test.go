@@ -145,7 +145,8 @@ func drawServiceEntries(t *rapid.T, service netstate.ServiceKey) []netstate.Guar
 	}
 	// These rates share a set of flows. A limit that needs a larger one keeps the earlier set on purpose.
 	if rate := oneOf[uint32](t, "limit", 0, 0, 10, 20); rate > 0 {
-		add(func(k *netstate.GuardKey) { k.Limit = netstate.Limit{PerSecond: rate, Of: first} })
+		limit := netstate.Limit{PerSecond: rate, PerClient: oneOf[uint32](t, "limit per client", 0, 2, 3), Of: first}
+		add(func(k *netstate.GuardKey) { k.Limit = limit })
 	}
 	return entries
 }

@@ -245,7 +245,11 @@ func connectionLimits(ctx context.Context, ns *netlab.NS) error {
 	limit := netstate.Limit{PerSecond: 500, Of: netstate.ServicePort{Protocol: netstate.TCP, Number: 80}}
 	for _, vip := range []netip.Addr{vip4, vip6} {
 		entry := netstate.GuardKey{VIP: vip, Protocol: netstate.TCP, Port: 80, Limit: limit}
-		err = errors.Join(err, guardOf(ns).Change(ctx, netstate.GuardChange{Verb: netstate.Add, Entry: entry}))
+		perClient := entry
+		perClient.Port, perClient.Limit.Of.Number, perClient.Limit.PerClient = 443, 443, 20
+		for _, k := range []netstate.GuardKey{entry, perClient} {
+			err = errors.Join(err, guardOf(ns).Change(ctx, netstate.GuardChange{Verb: netstate.Add, Entry: k}))
+		}
 	}
 	return err
 }

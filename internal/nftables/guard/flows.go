@@ -28,7 +28,7 @@ const (
 func knownFlows(k netstate.GuardKey) *nftables.Set {
 	needed := 2 * k.Limit.PerSecond * uint32(flowTimeout.Seconds())
 	size := uint32(1) << bits.Len32(max(needed, minKnownFlows)-1)
-	k.Limit.PerSecond = 0
+	k.Limit = netstate.Limit{Of: k.Limit.Of}
 	name := limitChain(k).Name + "-flows"
 	if size > minKnownFlows {
 		name += fmt.Sprintf("-%dm", size/minKnownFlows)
@@ -52,7 +52,8 @@ type flowSets map[string][]string
 
 // flowSetsOf reads them for the chain of one limit. A missing chain has none.
 func flowSetsOf(conn *nftables.Conn, k netstate.GuardKey) []string {
-	return nft.LookedUpSets(conn, limitChain(k).In(inetTable()).Chain)
+	chain := limitChain(k).In(inetTable()).Chain
+	return slices.DeleteFunc(nft.LookedUpSets(conn, chain), func(set string) bool { return set == chain.Name }) // See recentClients.
 }
 
 // readFlowSets reads the chains of the current limits and of those that the changes name.

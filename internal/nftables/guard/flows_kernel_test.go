@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/nftables"
-
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -27,16 +25,12 @@ func (f *limitFixture) wantListed(limit netstate.GuardKey) {
 
 func (f *limitFixture) flowSets() (names []string) {
 	f.t.Helper()
-	conn, err := nftables.New(nftables.WithNetNSFd(f.director.FD()))
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	sets, err := conn.GetSets(&nftables.Table{Name: "lvs-operator", Family: nftables.TableFamilyINet})
+	sets, err := f.nftables().GetSets(guardTable)
 	if err != nil {
 		f.t.Fatal(err)
 	}
 	for _, set := range sets {
-		if strings.HasPrefix(set.Name, "limit-") {
+		if strings.Contains(set.Name, "limit-") {
 			names = append(names, set.Name)
 		}
 	}

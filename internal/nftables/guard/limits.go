@@ -41,12 +41,21 @@ func limitDelegated(f nft.Family) nft.Rule {
 
 func limitChain(k netstate.GuardKey) nft.ChainSpec {
 	prefix := fmt.Sprintf(limitPrefix, k.Limit.PerSecond, k.Limit.Of.Protocol, k.Limit.Of.Number)
+	if k.Limit.PerClient > 0 {
+		prefix = fmt.Sprintf(perClientPrefix+"%d-%s", k.Limit.PerClient, prefix)
+	}
 	return nft.ChainSpec{Name: prefix + strings.ReplaceAll(k.VIP.String(), ":", "-")}
 }
 
 // parseLimit returns the zero Limit for a chain that limitChain has not named.
 func parseLimit(verdict []byte) (limit netstate.Limit) {
-	if _, err := fmt.Sscanf(chainOfVerdict(verdict), limitPrefix, &limit.PerSecond, &limit.Of.Protocol, &limit.Of.Number); err != nil {
+	name := chainOfVerdict(verdict)
+	if strings.HasPrefix(name, perClientPrefix) {
+		if _, err := fmt.Sscanf(name, perClientPrefix+"%d-%s", &limit.PerClient, &name); err != nil {
+			return netstate.Limit{}
+		}
+	}
+	if _, err := fmt.Sscanf(name, limitPrefix, &limit.PerSecond, &limit.Of.Protocol, &limit.Of.Number); err != nil {
 		return netstate.Limit{}
 	}
 	return limit
@@ -66,11 +75,16 @@ func describeLimit(k netstate.GuardKey, earlier []string) nft.Table {
 	for _, set := range withKnownFlows(k, earlier) {
 		chain.Add(f.Rule("known UDP flows", nft.IsUDP(), flow.In(set), flow.UpdateIn(set, nft.DefaultTimeout), nft.Return()))
 	}
-	chain.Add(
-		nft.NewRule("SCTP without INIT",
-			nft.L4Proto.Is(unix.IPPROTO_SCTP), nft.TransportHeader.Byte(chunkTypeOffset).IsNot(chunkINIT), nft.Return()),
-		nft.NewRule(overLimit, nft.OverRate(k.Limit.PerSecond), nft.Drop()),
-		f.Rule("new UDP flows", nft.IsUDP(), flow.AddTo(flows.Name, nft.DefaultTimeout)))
+	chain.Add(nft.NewRule("SCTP without INIT",
+		nft.L4Proto.Is(unix.IPPROTO_SCTP), nft.TransportHeader.Byte(chunkTypeOffset).IsNot(chunkINIT), nft.Return()))
+	overTotal := nft.NewRule(overLimit, nft.OverRate(k.Limit.PerSecond), nft.Drop())
+	if k.Limit.PerClient == 0 {
+		chain.Add(overTotal)
+	} else {
+		t.Sets = append(t.Sets, nft.Set{Set: recentClients(k)})
+		chain.Add(limitKnownClients(k), overTotal, addNewClients(k))
+	}
+	chain.Add(f.Rule("new UDP flows", nft.IsUDP(), flow.AddTo(flows.Name, nft.DefaultTimeout)))
 	t.Chains = append(t.Chains, chain)
 	return t
 }
@@ -140,11 +154,16 @@ func deleteUnusedLimits(conn *nftables.Conn, replaced []netstate.GuardKey, sets 
 		unused[netstate.GuardKey{VIP: k.VIP, Limit: k.Limit}] = true
 	}
 	for k := range unused {
-		conn.DelChain(limitChain(k).In(inetTable()).Chain)
+		chain := limitChain(k)
+		conn.DelChain(chain.In(inetTable()).Chain)
 		if conn.Flush() != nil {
 			continue
 		}
-		for _, name := range withKnownFlows(k, sets[limitChain(k).Name]) {
+		names := withKnownFlows(k, sets[chain.Name])
+		if k.Limit.PerClient > 0 {
+			names = append(names, recentClients(k).Name)
+		}
+		for _, name := range names {
 			conn.DelSet(&nftables.Set{Table: inetTable(), Name: name})
 			_ = conn.Flush()
 		}

@@ -144,6 +144,12 @@ func (v Value) UpdateIn(set string, timeout time.Duration) Expr {
 	return v.change(set, unix.NFT_DYNSET_OP_UPDATE, timeout)
 }
 
+// OverRateIn is "update @set { value limit rate over N/second burst N packets }". Each element has its own
+// limit, and keeps the rate that it was added with. A value that finds no room in the set does not match.
+func (v Value) OverRateIn(set string, perSecond uint32) Expr {
+	return v.then(&expr.Dynset{SrcRegKey: firstRegister, SetName: set, Operation: unix.NFT_DYNSET_OP_UPDATE, Exprs: OverRate(perSecond)})
+}
+
 // dynsetDelete is NFT_DYNSET_OP_DELETE, since Linux 5.4.
 const dynsetDelete = 2
 
