@@ -299,7 +299,7 @@ func (x *ServerIndex) addForSourceRanges(keys Keys, pool string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, e := range x.byName {
-		if e.vs.Spec.DirectorPoolName == pool && len(e.vs.Spec.SourceRanges) > 0 {
+		if e.vs.Spec.DirectorPoolName == pool && len(e.vs.Spec.SourceRanges)+len(e.vs.Spec.DeniedSources) > 0 {
 			keys.add(keysOf(e.vs)...)
 		}
 	}

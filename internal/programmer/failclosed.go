@@ -13,7 +13,7 @@ import (
 
 // ErrSourceRangesNotEnforced means that a service is closed to all clients, because the guard
 // cannot enforce its sourceRanges.
-var ErrSourceRangesNotEnforced = errors.New("sourceRanges cannot be enforced, so the port is closed to all clients")
+var ErrSourceRangesNotEnforced = errors.New("sourceRanges or deniedSources cannot be enforced, so the port is closed to all clients")
 
 // errGuardLacksRanges is the cause if no operation has failed.
 var errGuardLacksRanges = errors.New("the guard does not contain the ranges yet")
