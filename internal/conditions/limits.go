@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
 
 // LimitGap describes the packets that can create IPVS entries without counting toward a VirtualServer's connectionLimit,
@@ -39,6 +40,16 @@ func (in Outcome) failoverGap() string {
 		if stateless && slices.Contains(in.SloppyBlocked, service.Protocol) {
 			return "another VirtualServer of the pool has a connectionLimit, so despite the scheduler mh, " +
 				"only the connections that connection sync has copied survive a director's crash"
+		}
+	}
+	return ""
+}
+
+// ignoredDenial describes the first entry of deniedSources that denies no client, or returns "".
+func ignoredDenial(spec *v1alpha1.VirtualServerSpec) string {
+	for _, text := range spec.DeniedSources {
+		if _, err := iprange.Parse(string(text)); err != nil {
+			return "an entry of deniedSources is ignored: " + err.Error()
 		}
 	}
 	return ""

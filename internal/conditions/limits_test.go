@@ -28,3 +28,14 @@ func TestAcceptedNamesTheGapOfALimit(t *testing.T) {
 		}
 	}
 }
+
+func TestReversedDenialIsNamed(t *testing.T) {
+	spec := v1alpha1.VirtualServerSpec{DeniedSources: []v1alpha1.AddressRange{"10.0.0.1-10.0.0.9"}}
+	if got := ignoredDenial(&spec); got != "" {
+		t.Errorf("ignoredDenial() = %q for a valid range", got)
+	}
+	spec.DeniedSources = append(spec.DeniedSources, "10.0.1.9-10.0.1.1")
+	if got := ignoredDenial(&spec); !strings.Contains(got, "10.0.1.9-10.0.1.1") {
+		t.Errorf("ignoredDenial() = %q, want it to name the reversed range", got)
+	}
+}

@@ -153,7 +153,7 @@ func (s *conditionSet) accepted(in Outcome) metav1.Condition {
 	}
 	message := "the spec is valid and allowed by the DirectorPool"
 	spec := &in.VirtualServer.Spec
-	for _, caveat := range []string{ignoredTargetPort(spec), LimitGap(spec, in.UsesBGP), in.failoverGap()} {
+	for _, caveat := range []string{ignoredTargetPort(spec), LimitGap(spec, in.UsesBGP), in.failoverGap(), ignoredDenial(spec)} {
 		if caveat != "" {
 			message += "; " + caveat
 		}
