@@ -380,8 +380,10 @@ func TestReplyFromOwnKernelIsNotAClaim(t *testing.T) {
 		c.mustResolve(vip, ownMAC)
 		d.probe(vip)
 		answered := d.Stats().Answered
-		c.setNeighbor(vip, ownMAC, netlink.NUD_PROBE)
-		eventually(t, "an answer", func() bool { return d.Stats().Answered > answered })
+		eventually(t, "an answer", func() bool {
+			c.setNeighbor(vip, ownMAC, netlink.NUD_PROBE) // An announcement can end this state before the client has sent its request.
+			return d.Stats().Answered > answered
+		})
 		if got := d.Stats(); got.Claims != 0 {
 			t.Errorf("counted %d claims from the director's own kernel", got.Claims)
 		}
