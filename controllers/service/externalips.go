@@ -34,8 +34,8 @@ func externalIPs(service *corev1.Service) []netip.Addr {
 // handles such an address whatever its ipMode, and applies no source ranges to it.
 func (view *serviceView) externalIPProblems() []ipam.Problem {
 	for _, addr := range externalIPs(view.service) {
-		if vs := view.servers[addr]; vs != nil && len(vs.Spec.HealthChecks)+len(vs.Spec.SourceRanges) > 0 {
-			return []ipam.Problem{warningf("health checks and source ranges do not apply to clients of %s inside the cluster, "+
+		if vs := view.servers[addr]; vs != nil && len(vs.Spec.HealthChecks)+len(vs.Spec.SourceRanges)+len(vs.Spec.DeniedSources) > 0 {
+			return []ipam.Problem{warningf("health checks, source ranges and denied sources do not apply to clients of %s inside the cluster, "+
 				"because kube-proxy handles spec.externalIPs; request the address with the annotation lvs-operator.io/addresses instead", addr)}
 		}
 	}
