@@ -43,6 +43,14 @@ func (d *Director) LinkOf(vip netip.Addr) *vipcheck.Link {
 	return nil
 }
 
+// PeerMACs returns the MAC addresses of the pool's other directors.
+func (d *Director) PeerMACs() (macs []ethernet.MAC) {
+	if s := d.current(); s != nil {
+		macs, _ = s.env.Peers().MACs()
+	}
+	return macs
+}
+
 func (s *session) newLink(name string) (link, error) {
 	announcer, err := s.cfg.Network.Announcer(announce.Config{
 		Interface: name, Fence: s.elections.Fence(), Refresh: s.env.View().Pool.Refresh, Urgent: &s.Urgent,

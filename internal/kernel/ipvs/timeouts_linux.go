@@ -26,6 +26,15 @@ var timeouts = [...]timeout{
 	{"udp", func(c *libipvs.Config) *time.Duration { return &c.TimeoutUDP }},
 }
 
+// Timeouts reads the connection timeouts.
+func (t *Table) Timeouts(ctx context.Context) (netstate.Timeouts, error) {
+	have, err := call(ctx, t.conn, func(h handle) (*libipvs.Config, error) { return h.GetConfig() })
+	if err != nil {
+		return netstate.Timeouts{}, fmt.Errorf("reading the IPVS timeouts: %w", err)
+	}
+	return netstate.Timeouts{TCP: have.TimeoutTCP, TCPFin: have.TimeoutTCPFin, UDP: have.TimeoutUDP}, nil
+}
+
 // SetTimeouts records and changes the connection timeouts. Zero fields are left as they are.
 func (t *Table) SetTimeouts(ctx context.Context, want netstate.Timeouts) error {
 	if want == (netstate.Timeouts{}) {

@@ -40,6 +40,15 @@ func OpenTap(program []bpf.Instruction) (*Tap, error) {
 	return &Tap{Port: port, ancillary: make([]byte, unix.CmsgSpace(binary.Size(unix.TpacketAuxdata{})))}, nil
 }
 
+// Passed returns the number of packets that have passed the filter since the last call, including those that did not fit in the queue.
+func (t *Tap) Passed() (uint32, error) {
+	stats, err := t.conn.Stats()
+	if err != nil {
+		return 0, fmt.Errorf("reading the socket's statistics: %w", err)
+	}
+	return stats.Packets, nil
+}
+
 // Next reads a packet into buf. It does not block, and returns false if no packet is queued.
 func (t *Tap) Next(buf []byte) (Captured, bool, error) {
 	var n int

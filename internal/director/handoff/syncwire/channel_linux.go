@@ -184,6 +184,11 @@ func (s *sockets) Drops() (drops uint64) {
 
 // ReadTable implements Channel. It shares no lock and no thread with the programming of IPVS.
 func (s *sockets) ReadTable(ctx context.Context, visit func([]Record) error) error {
+	return ReadKernelTable(ctx, visit)
+}
+
+// ReadKernelTable is ReadTable for the network namespace of the calling thread.
+func ReadKernelTable(ctx context.Context, visit func([]Record) error) error {
 	table, err := os.Open("/proc/thread-self/net/ip_vs_conn_sync")
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // The file exists only while ip_vs is loaded.
