@@ -14,6 +14,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director"
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff/syncwire"
 	"github.com/lvs-operator/lvs-operator/internal/director/observe/inspect"
 	"github.com/lvs-operator/lvs-operator/internal/director/repair"
 	"github.com/lvs-operator/lvs-operator/internal/flowcache/hits"
@@ -84,12 +85,13 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 		return nil
 	})
 	group.Go(func() error { cluster.notifications.Run(notifyCtx); return nil })
-	traffic := liveData(o, cluster, client, log)
+	traffic, inspector := liveData(o, cluster, client, log)
 	group.Go(func() error {
 		return listen.Serve(ctx, o.metrics, listen.Metrics("director", metrics.Registry, traffic))
 	})
 	group.Go(func() error {
-		return listen.Serve(ctx, o.health, liveHandler(traffic.Source, delay.handler(healthHandler(cluster.director))))
+		next := clientsHandler(inspector, cluster.director, client, delay.handler(healthHandler(cluster.director)))
+		return listen.Serve(ctx, o.health, liveHandler(traffic.Source, next))
 	})
 	if err := group.Wait(); err != nil {
 		return err
@@ -102,7 +104,15 @@ func liveHandler(source export.Source, next http.Handler) http.Handler {
 	return export.Handler(source, export.CapacityHandler(capacity, next))
 }
 
-func liveData(o options, c *cluster, client *kernel.Client, log *slog.Logger) *export.Collector {
+func clientsHandler(inspector *inspect.Inspector, d *director.Director, client *kernel.Client, next http.Handler) http.Handler {
+	sample := func(ctx context.Context, s telemetry.Selection) (telemetry.Clients, error) {
+		return capture.Clients(ctx, s, d.PeerMACs())
+	}
+	table := inspect.Table{Inspector: inspector, Timeouts: client.IPVS().Timeouts, Read: syncwire.ReadKernelTable}
+	return export.ClientsHandler(inspector, sample, export.ConnectionsHandler(table.Connections, next))
+}
+
+func liveData(o options, c *cluster, client *kernel.Client, log *slog.Logger) (*export.Collector, *inspect.Inspector) {
 	inspector := &inspect.Inspector{
 		Node: o.node, Director: vipAdapter{c}, Kernel: client.IPVS(), Dropped: client.Guard.Dropped, Link: c.director.LinkOf,
 		TunnelProven: c.director.TunnelProven,
@@ -111,7 +121,7 @@ func liveData(o options, c *cluster, client *kernel.Client, log *slog.Logger) *e
 		Source:   &hits.Source{Source: inspector, AgentDir: filepath.Join(o.stateDir, "agent"), OwnDir: o.stateDir},
 		Director: scraped{inspector, c.director}, Buckets: client.IPVS().ConnectionTableSize, MaxSeries: int(o.maxSeries), Log: log,
 		SyncScope: c.director.SyncScope,
-	}
+	}, inspector
 }
 
 func capacity() (telemetry.Capacity, error) {

@@ -35,6 +35,13 @@ func (a *assembler) jumpIf(test bpf.JumpTest, value uint32, label string) {
 
 func (a *assembler) jump(label string) { a.jumpIf(bpf.JumpGreaterOrEqual, 0, label) }
 
+// returnIf ends the program without a label, so it has no limit on the distance. A length of 0 drops the packet.
+func (a *assembler) returnIf(test bpf.JumpTest, value, length uint32) {
+	a.add(bpf.JumpIf{Cond: test, Val: value, SkipFalse: 1}, bpf.RetConstant{Val: length})
+}
+
+func (a *assembler) dropIf(test bpf.JumpTest, value uint32) { a.returnIf(test, value, 0) }
+
 func (a *assembler) label(name string) {
 	for _, position := range a.pending[name] {
 		jump := a.program[position].(bpf.JumpIf)

@@ -1,5 +1,5 @@
 // Package inspect answers requests for a director's live data: the state and traffic of each port
-// (inspect.go), and probes of a port's path (probe.go). It changes nothing, runs only on request,
+// (inspect.go), its connections (connections.go), and probes of its path (probe.go). It changes nothing, runs only on request,
 // and holds no lock of the director during I/O. Start with Inspector.
 package inspect
 
