@@ -46,6 +46,8 @@ type Client struct {
 	tunnel *http.Transport
 	// requests has an element for each running request of requestAll.
 	requests chan struct{}
+	// minTimeout is --request-timeout, which raises the timeouts for live data.
+	minTimeout time.Duration
 	// api sends the requests whose TLS state the typed clients would hide.
 	api *http.Client
 }
@@ -69,6 +71,7 @@ func (c *Client) List(ctx context.Context, into client.ObjectList, options ...cl
 func Connect(config *rest.Config, operator string) (*Client, error) {
 	config = rest.CopyConfig(config)
 	config.QPS = -1
+	minTimeout := config.Timeout
 	if config.Timeout == 0 {
 		config.Timeout = defaultRequestTimeout
 	}
@@ -76,7 +79,7 @@ func Connect(config *rest.Config, operator string) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, types := &Client{Operator: operator, api: httpClient}, runtime.NewScheme()
+	c, types := &Client{Operator: operator, api: httpClient, minTimeout: minTimeout}, runtime.NewScheme()
 	if err := errors.Join(scheme.AddToScheme(types), v1alpha1.AddToScheme(types)); err != nil {
 		return nil, err
 	}
@@ -87,7 +90,7 @@ func Connect(config *rest.Config, operator string) (*Client, error) {
 		return nil, fmt.Errorf("creating the client: %w", err)
 	}
 	c.tunnel = &http.Transport{
-		DialContext: portForwarder{config, c.Core.RESTClient(), operator}.dial,
+		DialContext: portForwarder{config, c.Core.RESTClient(), operator, max(dialTimeout, minTimeout)}.dial,
 		// MaxConnsPerHost also counts the unfinished attempts to reach a pod.
 		MaxConnsPerHost: 4, MaxIdleConns: maxIdleSessions, IdleConnTimeout: time.Minute,
 	}

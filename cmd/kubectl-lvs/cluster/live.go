@@ -117,6 +117,7 @@ func requestAll[T any](
 	if !s.SeesPods {
 		return nil, nil, nil // State.Gaps has the reason.
 	}
+	r.timeout = max(r.timeout, c.minTimeout)
 	var (
 		mu sync.Mutex
 		wg sync.WaitGroup
@@ -166,6 +167,8 @@ func (c *Client) send(ctx context.Context, pod *corev1.Pod, r request, result an
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: %w", errNoResponse, err)
+	case response.StatusCode == http.StatusNotFound:
+		return errors.New("runs an older version that lacks this feature; upgrade the operator")
 	case response.StatusCode != http.StatusOK:
 		return fmt.Errorf("reports: %.300s", strings.TrimSpace(string(body)))
 	}

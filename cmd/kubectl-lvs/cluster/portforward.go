@@ -26,6 +26,7 @@ type portForwarder struct {
 	config    *rest.Config
 	core      rest.Interface
 	namespace string
+	timeout   time.Duration
 }
 
 // dial connects to the address POD:PORT.
@@ -72,7 +73,7 @@ func (f roundTripper) RoundTrip(request *http.Request) (*http.Response, error) {
 // upgrade prefers WebSocket, because many proxies do not pass SPDY. Without WebSocket, the library ignores the
 // timeout once it has sent its request, and waits until the API server gives up.
 func (p portForwarder) upgrade(ctx context.Context, pod string) (httpstream.Connection, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	config := new(*p.config)
