@@ -68,7 +68,8 @@ func (s *session) rootCommand() *cobra.Command {
 		Long: `Inspect and operate lvs-operator.
 
 All data comes through the API server, with your own permissions. Traffic figures and
-probes need the permission to create pods/portforward in the operator's namespace.`,
+probes need the permission to create pods/portforward in the operator's namespace.
+--request-timeout also gives slow directors and agents more time to respond.`,
 		Example:     "  kubectl lvs why 192.168.11.200:80\n  kubectl lvs status -A",
 		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: "kubectl lvs"},
 		Version:     version.Line("kubectl-lvs"), SilenceUsage: true, SilenceErrors: true,
@@ -76,7 +77,7 @@ probes need the permission to create pods/portforward in the operator's namespac
 	root.SetVersionTemplate("{{.Version}}\n")
 	s.config.AddFlags(root.PersistentFlags())
 	root.PersistentFlags().StringVar(&s.operator, "operator-namespace", "lvs-operator-system", "Namespace in which the operator is installed")
-	root.AddCommand(s.whyCommand(), s.statusCommand(), s.topCommand(), s.drainCommand(), s.enableCommand(),
+	root.AddCommand(s.whyCommand(), s.statusCommand(), s.topCommand(), s.connectionsCommand(), s.drainCommand(), s.enableCommand(),
 		s.handoverCommand(), s.dashboardCommand(), s.checkCommand(), s.importCommand(), s.bugReportCommand(), s.versionCommand())
 	s.completeFlags(root)
 	return root

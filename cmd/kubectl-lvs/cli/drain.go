@@ -20,7 +20,7 @@ import (
 type drainOptions struct {
 	drained, wait, force bool
 	virtualServer        string
-	timeout              time.Duration
+	timeout, idle        time.Duration
 }
 
 func (s *session) drainCommand() *cobra.Command {
@@ -30,10 +30,15 @@ func (s *session) drainCommand() *cobra.Command {
 		Long: `Stop new connections to a real server, to a pod, or to a node and its pods. Open connections
 continue. The command sets an annotation, which kubectl lvs enable removes.
 
+--wait cannot tell a vanished client from a quiet one, so it waits for both unless you set --idle.
+Directors know only the node of a routed pod, so --idle then needs all connections to that node
+and port to be silent.
+
 Exit status: 0 success; 1 --wait timed out; 2 error.`,
 		Example: "  kubectl lvs drain 192.168.11.135 --wait\n  kubectl lvs drain pod/web-0 -n shop\n  kubectl lvs drain node/worker-1",
 	})
 	cmd.Flags().BoolVar(&o.wait, "wait", false, "Show the established connections that are left, until there are none")
+	cmd.Flags().DurationVar(&o.idle, "idle", 0, "With --wait: ignore the connections that have been silent for this long (default: ignore none)")
 	cmd.Flags().BoolVar(&o.force, "force", false, "Drain even the last real server of a port")
 	return cmd
 }
@@ -60,6 +65,9 @@ func (s *session) stateCommand(o *drainOptions, cmd *cobra.Command) *cobra.Comma
 }
 
 func (s *session) setState(ctx context.Context, arg string, o *drainOptions) error {
+	if o.idle < 0 || o.idle > 0 && !o.wait {
+		return errors.New("--idle needs a positive duration, and --wait")
+	}
 	subject, err := drain.ParseSubject(arg, s.namespace, o.virtualServer)
 	if err != nil {
 		return err
@@ -102,34 +110,4 @@ func (s *session) overviewOf(ctx context.Context, state *cluster.State, counted 
 	fromAgents, more := s.client.Ports(ctx, state, counted.Agents(view), netip.Addr{})
 	maps.Copy(ports, fromAgents)
 	return overview.Build(state, ports, append(gaps, more...), view.Time)
-}
-
-func (s *session) awaitState(ctx context.Context, subject *drain.Subject, o *drainOptions) error {
-	for deadline, shown := time.Now().Add(o.timeout), ""; ; {
-		state, err := s.client.State(ctx, s.scope())
-		if err != nil {
-			return err
-		}
-		view := s.overviewOf(ctx, state, subject)
-		if o.drained && !state.SeesPods {
-			s.warn(view.Gaps)
-			return errors.New("the drain has started, but its connections cannot be counted without live data")
-		}
-		progress, done := subject.Progress(view, o.drained)
-		if progress != shown {
-			shown = progress
-			printLine(s.stderr, "%s", progress)
-			s.warn(view.Gaps)
-		}
-		switch {
-		case done:
-			return nil
-		case time.Now().After(deadline):
-			printLine(s.stderr, "Timed out after %s. The change stays in effect.", o.timeout)
-			return exitNegative
-		}
-		if err := sleep(ctx, time.Second); err != nil {
-			return err
-		}
-	}
 }

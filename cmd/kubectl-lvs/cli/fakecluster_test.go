@@ -44,6 +44,9 @@ type fakeCluster struct {
 	// intercept reports whether it has responded in place of a pod's kubelet. It may be nil.
 	intercept func(w http.ResponseWriter, resource, pod string) bool
 
+	// answers has the responses to other paths, by pod and path. A nil value stands for an unknown path.
+	answers map[[2]string]any
+
 	kubeconfig string
 	// lists has the objects by resource, and ports the live data by pod.
 	lists map[string][]any
@@ -189,7 +192,13 @@ func (c *fakeCluster) servePod(stream io.ReadWriter, pod string) {
 		if vip := request.URL.Query().Get("vip"); request.URL.Path == telemetry.PortsPath {
 			body, _ = json.Marshal(slices.DeleteFunc(slices.Clone(c.ports[pod]), func(p telemetry.Port) bool { return vip != "" && vip != p.VIP.String() }))
 		}
-		fmt.Fprintf(stream, "HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+		status := "200 OK"
+		if answer, found := c.answers[[2]string{pod, request.URL.Path}]; found {
+			if body, _ = json.Marshal(answer); answer == nil {
+				status = "404 Not Found"
+			}
+		}
+		fmt.Fprintf(stream, "HTTP/1.1 %s\r\nContent-Length: %d\r\n\r\n%s", status, len(body), body)
 	}
 }
 

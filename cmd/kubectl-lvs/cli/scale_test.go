@@ -64,7 +64,7 @@ func TestOnlySmallClustersKeepAllSessions(t *testing.T) {
 	t.Parallel()
 	for nodes, wantReopened := range map[int]bool{8: false, 40: true} {
 		c := new(fakeCluster).start(t, nodes)
-		table, _ := c.run(t, 0, "top")
+		table, _ := c.run(t, 0, "top --all")
 		if forwards, _ := c.counts(); len(forwards) > nodes+2 != wantReopened {
 			t.Errorf("two readings of %d nodes and two directors opened %d port forwards", nodes, len(forwards))
 		}
@@ -78,7 +78,7 @@ func TestOnlySmallClustersKeepAllSessions(t *testing.T) {
 func TestTopWithManySilentNodes(t *testing.T) {
 	t.Parallel()
 	c := (&fakeCluster{dead: func(pod string) bool { return strings.HasPrefix(pod, "realserver") && pod != "realserver-node-70" }}).start(t, 71)
-	table, warnings := c.run(t, 0, "top")
+	table, warnings := c.run(t, 0, "top --all")
 	want := "Warning: the agent on node-0 did not respond within 4s; the same applies to " +
 		"the agent on node-1, the agent on node-10, the agent on node-11, the agent on node-12 and 65 more\n"
 	if diff := cmp.Diff(want, warnings); diff != "" {

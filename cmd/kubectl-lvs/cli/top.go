@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/cli-runtime/pkg/printers"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
@@ -24,29 +25,42 @@ const (
 )
 
 func (s *session) topCommand() *cobra.Command {
-	var watch bool
+	var watch, all bool
+	var by grouping
 	cmd := &cobra.Command{
 		Use: "top [ADDRESS[:PORT] | vs/NAME | svc/NAME]", Short: "Show current traffic rates",
-		Long: `Show the traffic from clients for each port and real server, busiest first.
+		Long: `Show the traffic from clients for each port and real server, busiest first. Without
+an argument, the table omits the servers that are up.
 
 Directors average their rates over about 8 seconds. Replies bypass them and are not included.
-With the flow cache, the column CACHED has its share of the packets.`,
-		Example: "  kubectl lvs top -A --watch",
+With the flow cache, the column CACHED has its share of the packets.
+
+--by client estimates the 20 busiest clients from a 2-second sample of the packets that reach
+the directors, including those that are denied or over a limit. ATTEMPTS/S counts TCP SYNs.`,
+		Example: "  kubectl lvs top -A --watch\n  kubectl lvs top --by client svc/web -n shop",
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: s.complete(s.queries),
 		RunE: s.connected(func(ctx context.Context, args []string) error {
-			if err := s.top(ctx, args, watch); !watch || ctx.Err() == nil {
-				return err
+			var err error
+			if by != "" {
+				err = s.topClients(ctx, args, watch)
+			} else {
+				err = s.top(ctx, args, watch, all || len(args) > 0)
 			}
-			return nil
+			if watch && ctx.Err() != nil {
+				return nil
+			}
+			return err
 		}),
 	}
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "Refresh every 2 seconds, or less often in a large cluster, until interrupted")
+	cmd.Flags().BoolVar(&all, "all", false, "Also show the servers that are up")
+	by.addFlag(cmd, "Show the busiest clients of the argument: client")
 	s.addOutputFlag(cmd)
 	s.addAllNamespacesFlag(cmd)
 	return cmd
 }
 
-func (s *session) top(ctx context.Context, args []string, watch bool) error {
+func (s *session) top(ctx context.Context, args []string, watch, all bool) error {
 	for earlier := (*overview.Overview)(nil); ; {
 		// A single table needs two readings, but waits for an unresponsive reporter only once.
 		isLast := earlier != nil && !watch
@@ -59,13 +73,13 @@ func (s *session) top(ctx context.Context, args []string, watch bool) error {
 		}
 		if earlier == nil && len(o.Gaps) > 0 && !slices.ContainsFunc(o.Ports, func(p overview.Port) bool { return p.Live }) {
 			s.warn(o.Gaps)
-			return errors.New("no active director provides traffic figures")
+			return errors.New("no active director provides traffic figures; if the directors are slow, raise --request-timeout")
 		}
 		o.AddRates(earlier)
 		nextIsSlow := watch && len(o.Gaps) > 0
 		pause := refreshInterval
 		if earlier != nil || !o.NeedsEarlier() || nextIsSlow {
-			if err := s.print(o, func() { printTop(s.stdout, o, watch); s.warnAbout(o) }); err != nil || !watch {
+			if err := s.print(o, func() { s.redraw(watch); printTop(s.stdout, o, all); s.warnAbout(o) }); err != nil || !watch {
 				return err
 			}
 			pause += cluster.ExtraPause(len(o.Responses))
@@ -77,10 +91,14 @@ func (s *session) top(ctx context.Context, args []string, watch bool) error {
 	}
 }
 
-func printTop(out io.Writer, o *overview.Overview, redraw bool) {
-	if redraw && printers.IsTerminal(out) {
-		fmt.Fprint(out, clearScreen)
+func (s *session) redraw(watch bool) {
+	if watch && printers.IsTerminal(s.stdout) {
+		fmt.Fprint(s.stdout, clearScreen)
 	}
+}
+
+// printTop omits the servers that are up, unless all is true.
+func printTop(out io.Writer, o *overview.Overview, all bool) {
 	packets := func(t *telemetry.Traffic) float64 {
 		if t == nil || t.Rate == nil {
 			return -1
@@ -92,9 +110,15 @@ func printTop(out io.Writer, o *overview.Overview, redraw bool) {
 	for _, port := range o.Ports {
 		rows = append(rows, append([]string{port.Name(), port.Namespace + "/" + port.VirtualServer, orDash(port.Director)}, rateCells(port.Traffic)...))
 		for _, server := range port.Servers {
-			if server.Kind != telemetry.Node {
-				rows = append(rows, append(serverCells(&server), rateCells(server.Traffic)...))
+			isUp := server.State == string(v1alpha1.ObservedUp)
+			if server.Kind == telemetry.Node || isUp && !all {
+				continue
 			}
+			cells := serverCells(&server)
+			if !isUp && server.State != "" {
+				cells[0] += " (" + server.State + ")"
+			}
+			rows = append(rows, append(cells, rateCells(server.Traffic)...))
 		}
 	}
 	// The last column appears only with the flow cache.

@@ -29,7 +29,7 @@ func TestCachedColumn(t *testing.T) {
 		o := at(2, 300, tc.after)
 		o.AddRates(at(0, 100, tc.before))
 		var out strings.Builder
-		printTop(&out, o, false)
+		printTop(&out, o, true)
 		if got := out.String(); strings.Contains(got, "CACHED") != (tc.want != "") || !strings.HasSuffix(got, tc.want+"\n") {
 			t.Errorf("%s: want the share %q, got:\n%s", name, tc.want, got)
 		}

@@ -1,5 +1,5 @@
 // Package dashboard serves the page of kubectl lvs dashboard. Start with Serve. The files in page/
-// poll two JSON endpoints, and the cluster is read only while a browser does so.
+// poll JSON endpoints, and the cluster is read only while a browser does so.
 package dashboard
 
 import (
@@ -39,6 +39,7 @@ const (
 type Source struct {
 	Overview func(context.Context) (*overview.Overview, error)
 	Why      func(context.Context, diagnose.Query) (diagnose.Report, error)
+	Clients  func(context.Context, diagnose.Query) (telemetry.Clients, error)
 	Objects  client.Reader
 }
 
@@ -58,7 +59,8 @@ func Serve(ctx context.Context, port uint16, source Source, ready func(url strin
 	mux := http.NewServeMux()
 	mux.Handle("GET "+prefix, http.StripPrefix(prefix, http.FileServerFS(page)))
 	mux.Handle("GET "+prefix+"overview", serveJSON(h.overview))
-	mux.Handle("GET "+prefix+"why", serveJSON(h.why))
+	mux.Handle("GET "+prefix+"why", servePort(source.Why))
+	mux.Handle("GET "+prefix+"clients", servePort(source.Clients))
 	server := &http.Server{ReadHeaderTimeout: 10 * time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Security-Policy", contentSecurityPolicy)
 		w.Header().Set("X-Content-Type-Options", "nosniff")
@@ -124,11 +126,14 @@ func (h *handler) overview(r *http.Request) (any, error) {
 	return h.last, nil
 }
 
-func (h *handler) why(r *http.Request) (any, error) {
-	query := r.URL.Query()
-	target, err := telemetry.ParseTarget(query.Get("target"))
-	if err != nil {
-		return nil, err
-	}
-	return h.source.Why(r.Context(), diagnose.Query{Namespace: query.Get("namespace"), VirtualServer: query.Get("name"), Target: target})
+// servePort serves the result of read for the port that a request names.
+func servePort[T any](read func(context.Context, diagnose.Query) (T, error)) http.HandlerFunc {
+	return serveJSON(func(r *http.Request) (any, error) {
+		query := r.URL.Query()
+		target, err := telemetry.ParseTarget(query.Get("target"))
+		if err != nil {
+			return nil, err
+		}
+		return read(r.Context(), diagnose.Query{Namespace: query.Get("namespace"), VirtualServer: query.Get("name"), Target: target})
+	})
 }

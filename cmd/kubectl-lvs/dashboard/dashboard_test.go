@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,14 +35,17 @@ func (oneEvent) List(_ context.Context, list client.ObjectList, _ ...client.List
 	return nil
 }
 
-// start serves a healthy port and a failing one, and returns the page's URL.
-func start(t *testing.T) string {
+// start serves a healthy port and a failing one, and returns the page's URL and the number of requests for clients.
+func start(t *testing.T) (string, *atomic.Int32) {
 	t.Helper()
+	samples := new(atomic.Int32)
 	port := func(vip, problem string) overview.Port {
 		return overview.Port{Problem: problem, Live: true, Port: telemetry.Port{
 			Target: telemetry.Target{VIP: netip.MustParseAddr(vip), Port: 80, Protocol: "TCP"}, Owner: telemetry.Owner{VirtualServer: markup("name")},
 			Traffic: &telemetry.Traffic{Rate: &telemetry.Rate{Bytes: 1500}},
-		}, Servers: []overview.Server{{Server: telemetry.Server{State: "Down", Pod: markup("pod"), Reason: markup("reason")}}}}
+		}, Servers: []overview.Server{
+			{Server: telemetry.Server{State: "Down", Pod: markup("pod"), Reason: markup("reason")}}, {Server: telemetry.Server{State: "Up"}},
+		}}
 	}
 	source := Source{
 		Objects: oneEvent{},
@@ -49,6 +53,14 @@ func start(t *testing.T) string {
 			return &overview.Overview{
 				Time: time.Now(), Gaps: []string{markup("gap")}, Directors: []overview.Director{{Role: overview.Active, Problem: markup("director")}},
 				Ports: []overview.Port{port("192.0.2.1", ""), port("2001:db8::1", "AllRealServersDown")},
+			}, nil
+		},
+		Clients: func(_ context.Context, q diagnose.Query) (telemetry.Clients, error) {
+			samples.Add(1)
+			load := telemetry.Load{Packets: 123_400, Bytes: 456_700_000, Attempts: 8900}
+			return telemetry.Clients{
+				Total: load.Plus(load), Gaps: []string{markup("sample") + q.Target.String()},
+				Clients: []telemetry.Client{{Address: "2001:db8:1234:5678:9abc:def0:1234:5678", Load: load}, {Address: "198.51.100.123", Load: load}},
 			}, nil
 		},
 		Why: func(_ context.Context, q diagnose.Query) (diagnose.Report, error) {
@@ -65,7 +77,7 @@ func start(t *testing.T) string {
 			t.Error(err)
 		}
 	})
-	return <-ready
+	return <-ready, samples
 }
 
 func TestLargeClustersAreReadLessOften(t *testing.T) {
@@ -94,7 +106,8 @@ func TestLargeClustersAreReadLessOften(t *testing.T) {
 }
 
 func TestPageIsLocalPrivateAndReadOnly(t *testing.T) {
-	page, err := url.Parse(start(t))
+	address, _ := start(t)
+	page, err := url.Parse(address)
 	if err != nil || page.Hostname() != "127.0.0.1" {
 		t.Fatalf("the page is at %v (%v), want 127.0.0.1", page, err)
 	}
@@ -104,6 +117,8 @@ func TestPageIsLocalPrivateAndReadOnly(t *testing.T) {
 	}{
 		{"GET", page.Path, http.StatusOK},
 		{"GET", page.Path + "overview", http.StatusOK},
+		{"GET", page.Path + "clients?target=192.0.2.1:80/TCP", http.StatusOK},
+		{"GET", page.Path + "clients?target=web", http.StatusBadGateway},
 		{"POST", page.Path + "overview", http.StatusMethodNotAllowed},
 		{"GET", "/", http.StatusNotFound},
 		{"GET", "/overview", http.StatusNotFound},

@@ -13,7 +13,13 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-const maxTakeovers = 6
+const (
+	maxTakeovers = 6
+	// firstElection is the time after a Director's creation in which a missing Lease means a new pool.
+	firstElection = 10 * time.Minute
+	// reasonAbsent is election.Absent.
+	reasonAbsent = "Absent"
+)
 
 // takeover is a change of a director's role.
 type takeover struct {
@@ -23,7 +29,7 @@ type takeover struct {
 }
 
 // recentTakeovers returns the latest role changes first. Events expire after an hour, and the user
-// may not be permitted to read them, so each Director's last transition fills in.
+// may not be permitted to read them, so each Director's last transition fills in. A pool's first election is no takeover.
 func recentTakeovers(ctx context.Context, reader client.Reader) []takeover {
 	var (
 		events    corev1.EventList
@@ -45,6 +51,13 @@ func recentTakeovers(ctx context.Context, reader client.Reader) []takeover {
 			all = append(all, takeover{last.Time.Time, name, last.Reason})
 		}
 	}
+	created := map[string]time.Time{}
+	for i := range directors.Items {
+		created[directors.Items[i].Name] = directors.Items[i].CreationTimestamp.Time
+	}
+	all = slices.DeleteFunc(all, func(t takeover) bool {
+		return strings.Contains(t.Reason, ": "+reasonAbsent) && t.Time.Sub(created[t.Director]) < firstElection
+	})
 	slices.SortStableFunc(all, func(a, b takeover) int { return b.Time.Compare(a.Time) })
 	return all[:min(len(all), maxTakeovers)]
 }

@@ -1,5 +1,6 @@
 // Package drain implements kubectl lvs drain and enable. This file selects real servers and
-// evaluates their state, and annotate.go writes the annotations. Start with ParseSubject.
+// evaluates their state, connections.go selects their connections, and annotate.go writes the annotations.
+// Start with ParseSubject.
 package drain
 
 import (
@@ -96,18 +97,19 @@ func (s *Subject) Agents(o *overview.Overview) (agents []cluster.Reporter) {
 // count is unknown.
 func (s *Subject) Progress(o *overview.Overview, drained bool) (text string, done bool) {
 	var selected []overview.Server
+	var connections uint32
 	uncounted := false
 	for i := range o.Ports {
 		for _, server := range o.Ports[i].Servers {
 			if s.matches(&o.Ports[i], &server) {
 				selected = append(selected, server)
-				// A directly routed server without counters is not in the kernel, and has no connections.
-				uncounted = uncounted || !o.Ports[i].Live || server.Via.IsValid() && server.Traffic == nil
+				connections += established(o, &o.Ports[i], &server)
+				uncounted = uncounted || !isCounted(&o.Ports[i], &server)
 			}
 		}
 	}
 	pending := slices.IndexFunc(selected, func(server overview.Server) bool { return usable(&server) == drained })
-	switch connections := established(selected); {
+	switch {
 	case len(selected) == 0 && drained && len(o.Gaps) > 0:
 		return "It is not among the real servers that could be read.", false
 	case len(selected) == 0:
@@ -127,10 +129,28 @@ func (s *Subject) Progress(o *overview.Overview, drained bool) (text string, don
 	}
 }
 
-func established(servers []overview.Server) (count uint32) {
-	for i := range servers {
-		if t := servers[i].Traffic; t != nil {
-			count += t.Active
+// isCounted reports whether established is exact. A directly routed server without counters is not in the kernel, and has
+// no connections.
+func isCounted(port *overview.Port, server *overview.Server) bool {
+	return port.Live && (server.Traffic != nil || !server.Via.IsValid())
+}
+
+// established returns the number of a server's connections. With BGP, each director forwards some, and may not know those of
+// the others. It takes the largest count, because a sum would repeat the connections that are synced.
+func established(o *overview.Overview, port *overview.Port, server *overview.Server) (count uint32) {
+	if server.Traffic != nil {
+		count = server.Traffic.Active
+	}
+	for i := range o.Directors {
+		d := &o.Directors[i]
+		n := slices.IndexFunc(d.Ports, func(p overview.Port) bool { return p.Target == port.Target })
+		if len(d.BGPPeers) == 0 || n < 0 {
+			continue
+		}
+		for _, other := range d.Ports[n].Servers {
+			if other.Address == server.Address && other.Kind == server.Kind && other.Traffic != nil {
+				count = max(count, other.Traffic.Active)
+			}
 		}
 	}
 	return count

@@ -1,4 +1,4 @@
-// Polls the plugin, keeps the traffic history, and requests a diagnosis for each failing port.
+// Polls the plugin, keeps the traffic history, and requests a diagnosis for each failing port and the clients of an open panel.
 import * as view from './view.js';
 
 const pollMillis = 2000;
@@ -10,6 +10,8 @@ const maxServers = 100;
 const byId = id => document.getElementById(id);
 let cards = new Map();
 let diagnosing = false;
+// panel is the open list of clients. There is at most one, because the directors sample packets for it.
+let panel = null;
 
 async function get(path) {
   const response = await fetch(path);
@@ -31,17 +33,38 @@ const targetOf = port => `${port.vip.includes(':') ? `[${port.vip}]` : port.vip}
 const serversOf = port => (port.servers ?? []).filter(server => server.kind !== 'Node');
 const rangeOf = r => `${r.first}${r.last > r.first ? `-${r.last}` : ''}/${r.protocol}`;
 const titleOf = port => port.ranges ? targetOf(port).replace(/[^:]*$/, port.ranges.map(rangeOf).join(', ')) : targetOf(port);
+const queryOf = port => new URLSearchParams({namespace: port.namespace, name: port.virtualServer, target: targetOf(port)});
 const isFailing = card => Boolean(card.port.problem) || card.why.path?.status === 'failed';
 
 async function diagnose(card) {
   const {port} = card;
   try {
-    const report = await get('why?' + new URLSearchParams({namespace: port.namespace, name: port.virtualServer, target: targetOf(port)}));
+    const report = await get('why?' + queryOf(port));
     card.why = {path: report.paths[0], target: targetOf(port), time: Date.now()};
   } catch (error) {
     card.why = {message: `The diagnosis failed: ${error.message}`, time: Date.now()};
   }
   render();
+}
+
+async function sampleClients(opened) {
+  if (panel !== opened) return;
+  if (!document.hidden && opened.card.node.isConnected) {
+    opened.result = await get('clients?' + queryOf(opened.card.port)).catch(error => ({message: `The sample failed: ${error.message}`}));
+    render();
+  }
+  setTimeout(sampleClients, pollMillis, opened);
+}
+
+function clientsButton(card) {
+  const button = view.el('button', '', 'Clients');
+  button.setAttribute('aria-expanded', panel?.card === card);
+  button.onclick = () => {
+    panel = panel?.card === card ? null : {card, result: {message: 'Sampling packets…'}};
+    render();
+    if (panel) sampleClients(panel);
+  };
+  return button;
 }
 
 function renderCard(card) {
@@ -64,8 +87,9 @@ function renderCard(card) {
       view.el('h2', '', titleOf(port)),
       isFailing(card) ? view.badge(port.problem ?? card.why.path.problem.cause, 'bad') : view.badge('Ready'),
       view.el('span', '', `${port.namespace}/${port.virtualServer}`),
-      view.el('span', 'muted', details.filter(Boolean).join(' · ')), button),
-    view.graphs(port.traffic ? card.samples : []), view.servers(servers.slice(0, maxServers)), view.diagnosis(card.why),
+      view.el('span', 'muted', details.filter(Boolean).join(' · ')), view.el('span', 'actions', clientsButton(card), button)),
+    view.graphs(port.traffic ? card.samples : []), panel?.card === card ? view.clients(panel.result) : view.el('div'),
+    view.servers(servers.slice(0, maxServers)), view.diagnosis(card.why),
   ]);
   return card.node;
 }

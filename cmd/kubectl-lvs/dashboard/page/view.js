@@ -59,13 +59,24 @@ export function servers(list) {
   ]));
 }
 
+// clients shows a result of kubectl lvs top --by client, or a message.
+export function clients({clients: list, total, gaps, message}) {
+  if (message) return el('div', 'clients', el('p', 'muted', message));
+  const row = (name, load) => [name, `${(100 * load.packets / (total.packets || 1)).toFixed(0)}%`, ...[load.packets, load.bytes, load.attempts].map(scaled)];
+  return el('div', 'clients',
+    list.length === 0 ? el('p', '', 'No packets arrived.')
+      : table(['Client', 'Share', 'Packets/s', 'Bytes/s', 'Attempts/s'], [...list.map(client => row(client.address, client)), row('All clients', total)]),
+    (gaps ?? []).map(gap => el('p', 'warn', gap)),
+    el('p', 'muted', 'Estimated from a sample of incoming packets, including denied ones.'));
+}
+
 function graph(label, samples, field) {
   const last = samples.at(-1);
   const peak = Math.max(...samples.map(sample => sample[field]));
   const x = sample => (100 - 100 * (last.time - sample.time) / historyMillis).toFixed(2);
   const points = samples.map(sample => `${x(sample)},${(99 - 90 * sample[field] / (peak || 1)).toFixed(1)}`).join(' ');
   return el('figure', '',
-    el('figcaption', '', el('strong', '', scaled(last[field])), el('span', 'muted', label), el('span', 'muted', `2 min peak ${scaled(peak)}`)),
+    el('figcaption', '', el('strong', '', scaled(last[field])), el('span', 'muted', label), el('span', 'muted', `· 2 min peak ${scaled(peak)}`)),
     svg('svg', {viewBox: '0 0 100 100', preserveAspectRatio: 'none', role: 'img', 'aria-label': label},
       svg('polygon', {points: `${x(samples[0])},100 ${points} 100,100`}), svg('polyline', {points})));
 }

@@ -1,0 +1,44 @@
+package drain
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
+)
+
+var host = Subject{Address: netip.MustParseAddr("192.0.2.9")}
+
+func portWith(active, weight uint32) []overview.Port {
+	return []overview.Port{{Live: true, Servers: []overview.Server{{Server: telemetry.Server{
+		Kind: telemetry.RealServer, Address: netip.AddrPortFrom(host.Address, 80), Weight: weight, Traffic: &telemetry.Traffic{Active: active},
+	}}}}}
+}
+
+func TestSilenceNeedsEveryCountedConnection(t *testing.T) {
+	list := &telemetry.Connections{Total: 1, Connections: []telemetry.Connection{{IdleSeconds: 100}}}
+	for name, tc := range map[string]struct {
+		ports []overview.Port
+		want  bool
+	}{
+		"all are listed":   {portWith(1, 0), true},
+		"one is missing":   {portWith(2, 0), false},
+		"still in service": {portWith(1, 1), false},
+	} {
+		if got := host.Remaining(&overview.Overview{Ports: tc.ports}).AreSilent(list, time.Minute); got != tc.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestDrainWaitsForAllDirectorsWithBGP(t *testing.T) {
+	for peers, want := range []bool{true, false} {
+		other := overview.Director{Ports: portWith(1, 0), BGPPeers: make([]v1alpha1.BGPPeerStatus, peers)}
+		if text, done := host.Progress(&overview.Overview{Ports: portWith(0, 0), Directors: []overview.Director{other}}, true); done != want {
+			t.Errorf("%d BGP peers: done = %t (%s)", peers, done, text)
+		}
+	}
+}
