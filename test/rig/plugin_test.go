@@ -53,7 +53,7 @@ func (site) showsRates(t *testing.T) {
 		}
 		return nil
 	})
-	awaitLVS(t, "top", 0, `BYTES/S( +CACHED)?\n`+shopAddress, `shop-b +worker1 +\d+ +[1-9]`)
+	awaitLVS(t, "top --all", 0, `BYTES/S( +CACHED)?\n`+shopAddress, `shop-b +worker1 +\d+ +[1-9]`)
 }
 
 func (s site) drains(t *testing.T) {
@@ -63,7 +63,7 @@ func (s site) drains(t *testing.T) {
 		{"node/worker1", shopAddress, "shop-a", "pod/shop-a"},
 	} {
 		open := s.Hold(t, tc.address, 6)
-		awaitLVS(t, "drain --wait --timeout 1s "+tc.subject, 1, "drained", "Connections left: [1-4]\n")
+		awaitLVS(t, "drain --wait --timeout 1s "+tc.subject, 1, "drained", "Connections left: [1-4]\n", `CLIENT .* IDLE\n`, "add --idle")
 		wantAnswers(t, tc.address, map[string]int{tc.other: 4})
 		wantAlive(t, tc.address, open)
 		wantLVS(t, "drain "+tc.otherSubject, 2, "without a real server; use --force")
