@@ -8,6 +8,7 @@ import (
 
 const (
 	clients      = `{spec: {sourceRanges: [203.0.113.1, "%s"]}}`
+	denied       = `{spec: {deniedSources: [203.0.113.1, "%s"]}}`
 	notARange    = "must be an address in canonical form, a range ADDRESS-ADDRESS or a network ADDRESS/LENGTH"
 	invalidStart = "must begin with an address in canonical form"
 	invalidEnd   = "must end with an address in canonical form"
@@ -104,7 +105,8 @@ func directorPoolRules() []rule {
 	for at, format := range map[string]string{"addresses": allowVIP, "realServers": allowServer} {
 		rules = append(rules, rangeRules("DirectorPool.spec.allow[]."+at+"[]", format)...)
 	}
-	return slices.Concat(rules, rangeRules("VirtualServer.spec.sourceRanges[]", clients), egressRules())
+	return slices.Concat(rules, egressRules(),
+		rangeRules("VirtualServer.spec.sourceRanges[]", clients), rangeRules("VirtualServer.spec.deniedSources[]", denied))
 }
 
 func rangeRules(at, format string) []rule {
