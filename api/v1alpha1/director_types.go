@@ -11,10 +11,11 @@ import (
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:scope=Cluster,shortName=dir
 // +kubebuilder:printcolumn:name="Pool",type=string,JSONPath=`.spec.directorPoolName`
-// +kubebuilder:printcolumn:name="Active",type=string,JSONPath=`.status.display.active`
+// +kubebuilder:printcolumn:name="State",type=string,JSONPath=`.status.display.state`
 // +kubebuilder:printcolumn:name="VIPs",type=integer,JSONPath=`.status.counts.virtualIPs`
-// +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
 // +kubebuilder:printcolumn:name="Alive",type=string,JSONPath=`.status.conditions[?(@.type=="Alive")].status`
+// +kubebuilder:printcolumn:name="Active",type=string,priority=1,JSONPath=`.status.display.active`
+// +kubebuilder:printcolumn:name="Ready",type=string,priority=1,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
 // +kubebuilder:printcolumn:name="Address",type=string,priority=1,JSONPath=`.status.address`
 // +kubebuilder:printcolumn:name="Interface",type=string,priority=1,JSONPath=`.status.interface`
 // +kubebuilder:printcolumn:name="Kernel",type=string,priority=1,JSONPath=`.status.kernelVersion`
@@ -311,4 +312,10 @@ type DirectorDisplay struct {
 	// +kubebuilder:validation:MaxLength=32
 	// +optional
 	Active string `json:"active,omitempty"`
+
+	// state is Active, Standby or Down. The first two are followed by ",NotReady" unless the director is ready and a
+	// candidate. The writer of the Alive condition writes it, so it is stale only while no director of the pool runs.
+	// +kubebuilder:validation:MaxLength=32
+	// +optional
+	State string `json:"state,omitempty"`
 }

@@ -136,6 +136,10 @@ type RealServerStatus struct {
 	// +optional
 	Reason string `json:"reason,omitempty"`
 
+	// ejected means that the server is Down because passive failure detection has seen its new connections fail.
+	// +optional
+	Ejected bool `json:"ejected,omitempty"`
+
 	// since is the time at which the reporting director first observed this state.
 	// +optional
 	Since metav1.Time `json:"since,omitzero"`
@@ -188,4 +192,9 @@ type VirtualServerDisplay struct {
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional
 	Directors string `json:"directors,omitempty"`
+
+	// health is Healthy, or the reason why a port fails or may fail. Unlike Ready, it includes HandshakesComplete.
+	// +kubebuilder:validation:MaxLength=64
+	// +optional
+	Health string `json:"health,omitempty"`
 }

@@ -19,6 +19,7 @@ import (
 // +kubebuilder:printcolumn:name="Real Servers",type=string,JSONPath=`.status.display.realServers`
 // +kubebuilder:printcolumn:name="Director",type=string,JSONPath=`.status.display.directors`
 // +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
+// +kubebuilder:printcolumn:name="Health",type=string,JSONPath=`.status.display.health`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 type VirtualServer struct {
 	metav1.TypeMeta `json:",inline"`

@@ -42,6 +42,9 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
+    - jsonPath: .status.display.health
+      name: Health
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -1650,6 +1653,11 @@ spec:
                     description: directors lists the nodes that announce the VIPs.
                     maxLength: 1024
                     type: string
+                  health:
+                    description: health is Healthy, or the reason why a port fails
+                      or may fail. Unlike Ready, it includes HandshakesComplete.
+                    maxLength: 64
+                    type: string
                   methods:
                     description: methods lists the forwarding methods in use, such
                       as "DR,Node".
@@ -1775,6 +1783,10 @@ spec:
                       maxLength: 45
                       minLength: 2
                       type: string
+                    ejected:
+                      description: ejected means that the server is Down because passive
+                        failure detection has seen its new connections fail.
+                      type: boolean
                     pod:
                       description: |-
                         pod is the name of the real server's pod in the VirtualServer's namespace, if it is a pod. A

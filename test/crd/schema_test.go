@@ -115,11 +115,11 @@ func TestNames(t *testing.T) {
 
 func TestColumns(t *testing.T) {
 	want := map[string][]string{
-		"VirtualServer":  {"VIP", "(Addresses)", "Ports", "Scheduler", "Method", "Real Servers", "Director", "Ready", "Age"},
+		"VirtualServer":  {"VIP", "(Addresses)", "Ports", "Scheduler", "Method", "Real Servers", "Director", "Ready", "Health", "Age"},
 		"DirectorPool":   {"Interface", "Guard", "Used", "Removal", "Age"},
 		"AddressClaim":   {"Namespace", "Service", "Pool", "Age"},
 		"RealServerNode": {"Pods", "Prepared", "Ready", "Age"},
-		"Director":       {"Pool", "Active", "VIPs", "Ready", "Alive", "(Address)", "(Interface)", "(Kernel)", "(Version)", "Age"},
+		"Director":       {"Pool", "State", "VIPs", "Alive", "(Active)", "(Ready)", "(Address)", "(Interface)", "(Kernel)", "(Version)", "Age"},
 	}
 	got := map[string][]string{}
 	for kind, crd := range definitions(t) {

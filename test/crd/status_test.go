@@ -120,9 +120,9 @@ func TestPrinterColumns(t *testing.T) {
 		ObjectMeta: metav1.ObjectMeta{Name: "columns"},
 		Status: v1alpha1.DirectorStatus{Conditions: []metav1.Condition{{
 			Type: v1alpha1.ConditionAlive, Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonNodeNotReady, LastTransitionTime: now,
-		}}},
+		}}, Display: &v1alpha1.DirectorDisplay{State: "Down"}},
 	}, "lvs-director/alive")
-	wantDirector := []any{"columns", "default", "1/1 groups", float64(3), "True", "False", "192.168.11.11", "eth0", "6.1.0"}
+	wantDirector := []any{"columns", "default", "Down", float64(3), "False", "1/1 groups", "True", "192.168.11.11", "eth0", "6.1.0"}
 	if diff := cmp.Diff(wantDirector, row(ctx, t, "/directors/columns", len(wantDirector))); diff != "" {
 		t.Errorf("Director (-want +got):\n%s", diff)
 	}

@@ -20,17 +20,22 @@ spec:
     - jsonPath: .spec.directorPoolName
       name: Pool
       type: string
-    - jsonPath: .status.display.active
-      name: Active
+    - jsonPath: .status.display.state
+      name: State
       type: string
     - jsonPath: .status.counts.virtualIPs
       name: VIPs
       type: integer
-    - jsonPath: .status.conditions[?(@.type=="Ready")].status
-      name: Ready
-      type: string
     - jsonPath: .status.conditions[?(@.type=="Alive")].status
       name: Alive
+      type: string
+    - jsonPath: .status.display.active
+      name: Active
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      priority: 1
       type: string
     - jsonPath: .status.address
       name: Address
@@ -314,6 +319,12 @@ spec:
                     description: |-
                       active is the number of active groups out of all groups, such as "1/1 groups". It is stale
                       while the Alive condition is False.
+                    maxLength: 32
+                    type: string
+                  state:
+                    description: |-
+                      state is Active, Standby or Down. The first two are followed by ",NotReady" unless the director is ready and a
+                      candidate. The writer of the Alive condition writes it, so it is stale only while no director of the pool runs.
                     maxLength: 32
                     type: string
                 type: object
