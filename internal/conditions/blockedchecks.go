@@ -25,9 +25,6 @@ const (
 )
 
 func (t *serviceSummary) failureOf(checks []plan.Check) (worst checkFailure) {
-	if t.report == nil {
-		return noCheckFailure
-	}
 	for _, check := range checks {
 		switch report := t.report(check.Probe); {
 		case report.Status != health.Down:

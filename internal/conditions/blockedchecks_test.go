@@ -44,6 +44,7 @@ func TestUnansweredChecksPointToANetworkPolicy(t *testing.T) {
 			}
 			return health.Report{Status: health.Down, RedactedError: tc.errors[0]}
 		}
+		f.evaluate()
 		ready := meta.FindStatusCondition(VirtualServer(f.out).Conditions, v1alpha1.ConditionReady)
 		names := strings.Contains(ready.Message, "NetworkPolicy") && strings.Contains(ready.Message, "Overrule")
 		if ready.Reason != v1alpha1.ReasonAllRealServersDown || names != tc.want {

@@ -28,9 +28,9 @@ func TestReasonAndEventsOfAnEjection(t *testing.T) {
 			member{addr: "10.244.0.1", pod: "web-1", weight: 1, health: health.Up}, member{addr: "10.244.0.2", pod: "web-2", weight: 1, health: health.Up})
 		before := VirtualServer(f.out)
 		server := netstate.DestinationKey{Service: service, Addr: netip.MustParseAddr("10.244.0.1"), Port: 80}
-		address := f.out.Addresses[service.Key.Addr]
-		address.Ejected, address.State.Destinations[server] = ejection.Set{server: tc.ejection}, netstate.Destination{Method: netstate.DR}
-		f.out.Addresses[service.Key.Addr] = address
+		f.out.Addresses[vip].Desired.State.Guard[netstate.GuardKey{}] = netstate.Present{}
+		f.ejected = ejection.Set{server: tc.ejection}
+		f.evaluate()
 		after := VirtualServer(f.out)
 		if got := after.RealServers[0].Reason; got != tc.reason {
 			t.Errorf("%s: the reason is %q, want %q", name, got, tc.reason)

@@ -83,13 +83,13 @@ func TestEvents(t *testing.T) {
 }
 
 func TestEventsForQuorumsAndPods(t *testing.T) {
-	policy := plan.Policy{Scale: 1, Quorum: 2, Sorry: netip.MustParseAddr("192.168.11.150")}
 	status := func(lost bool, members ...member) v1alpha1.VirtualServerStatus {
 		f := newFarm(pods("192.168.11.200"))
-		key := f.addService("192.168.11.200", 80, policy, members...)
+		policy := plan.Policy{Scale: 1, Quorum: 1}
 		if lost {
-			f.loseQuorum(key)
+			policy.Quorum, policy.Sorry = 2, netip.MustParseAddr("192.168.11.150")
 		}
+		f.addService("192.168.11.200", 80, policy, members...)
 		return VirtualServer(f.out)
 	}
 	pod := func(name string, result health.Status) member {

@@ -91,11 +91,12 @@ func unplannedServer(desired plan.Desired, key netstate.DestinationKey, destinat
 func plannedServer(in Outcome, address Address, key netstate.DestinationKey) telemetry.Server {
 	found := inspect(in, address, key, plan.Server{})
 	state := serverState{draining: address.Draining[key]}
-	state.add(found, newServiceSummary(address, key.Service))
+	state.add(found, newServiceSummary(in, address, key.Service))
 	observed := state.observe()
 	server := telemetry.Server{
 		Kind: telemetry.RealServer, Address: netip.AddrPortFrom(key.Addr, key.Port), Pod: found.server.Pod,
 		State: string(observed.state), Reason: observed.reason, Weight: found.weight,
+		Spare: found.cause == plan.Spare && observed.state == v1alpha1.ObservedUp, Ejected: found.cause == plan.Ejected, Suspect: found.cause == plan.Suspect,
 	}
 	if state.state != v1alpha1.RealServerDisabled {
 		server.Cause = cmp.Or(found.server.Reason, found.broken.Reason, found.tunnel.Reason)

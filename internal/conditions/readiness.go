@@ -34,6 +34,10 @@ type serviceSummary struct {
 	// tunnel is the first destinationState.tunnel, and activeInVain counts the active servers that have one.
 	tunnel       Failure
 	activeInVain int
+	// suspects and overruled count the active servers with those causes.
+	suspects, overruled int
+	// broken is the first destinationState.broken.
+	broken Failure
 	// downPods has the destinationState.podChecks of each server that is down.
 	downPods [][]plan.Check
 	report   func(health.Probe) health.Report
@@ -43,21 +47,21 @@ type serviceSummary struct {
 	// healthy and unchecked parts.
 	total, up, pending uint64
 	// lost is whether the quorum is lost. quorum is in unscaled weights.
-	lost   bool
-	quorum uint64
+	lost, hysteresis bool
+	quorum           uint64
 	// sorry is the sorry server's address, and sorryInKernel whether it has a weight there.
 	sorry         netip.Addr
 	sorryInKernel bool
 }
 
-func newServiceSummary(address Address, service netstate.ServiceKey) *serviceSummary {
+func newServiceSummary(in Outcome, address Address, service netstate.ServiceKey) *serviceSummary {
 	policy := address.Desired.Policy(service)
 	_, lost := address.QuorumLost[service]
 	scale := uint64(max(1, policy.Scale))
 	sorry := address.State.Destinations[address.Desired.SorryKey(service)]
 	return &serviceSummary{
-		service: service, excluded: map[string]int{},
-		lost: lost, quorum: (policy.Quorum + scale - 1) / scale,
+		service: service, excluded: map[string]int{}, report: in.report,
+		lost: lost, hysteresis: policy.Hysteresis > 0, quorum: (policy.Quorum + scale - 1) / scale,
 		sorry: policy.Sorry, sorryInKernel: policy.Sorry.IsValid() && sorry.Weight > 0,
 	}
 }
@@ -67,6 +71,7 @@ func (t *serviceSummary) sorryActive() bool { return t.lost && t.sorryInKernel }
 
 func (t *serviceSummary) count(addr netip.Addr, found destinationState) {
 	t.servers++
+	t.broken = cmp.Or(t.broken, found.broken)
 	if !found.enabled() {
 		return
 	}
@@ -88,6 +93,12 @@ func (t *serviceSummary) count(addr netip.Addr, found destinationState) {
 	case found.weight > 0:
 		t.active++
 		t.up += weight
+		if found.cause == plan.Suspect {
+			t.suspects++
+		}
+		if found.cause == plan.Overruled {
+			t.overruled++
+		}
 	case found.health == health.Down:
 		t.down++
 		t.downPods = append(t.downPods, found.podChecks)
@@ -111,6 +122,9 @@ func (t *serviceSummary) readiness(spec *v1alpha1.VirtualServerSpec) readiness {
 	case t.active+t.ready+t.unknown == 0:
 		reason, message := t.outage()
 		return notReady(reason, message+t.blockedSuffix(spec)+t.sorrySuffix())
+	case t.suspects > 0:
+		return notReady(v1alpha1.ReasonAllRealServersDown, "the probes of all real servers of "+name+
+			" fail; they stay in service, because a firewall may drop only the probes (see status.realServers)")
 	// A director that has just started has results for only some servers. While the others could still bring the
 	// quorum, reporting its loss would be a false alarm.
 	case t.lost && t.up > 0 && t.undecided():
@@ -133,6 +147,9 @@ func notReady(reason, message string) readiness {
 // describeWeights compares the healthy weight with the quorum.
 func (t *serviceSummary) describeWeights() string {
 	text := fmt.Sprintf("%s has a healthy weight of %d out of %d, and its quorum is %d", describe(t.service), t.up, t.total, t.quorum)
+	if t.hysteresis && t.up >= t.quorum {
+		text += ", but the hysteresis requires more after a loss"
+	}
 	if excluded := t.enabled - t.active - t.ready - t.unknown - t.down; excluded > 0 {
 		text += fmt.Sprintf("; %d real servers are excluded, for example %s", excluded, t.example)
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
-	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
@@ -27,7 +26,6 @@ func TestReadyMessage(t *testing.T) {
 		source  func(*v1alpha1.VirtualServerSpec)
 		policy  plan.Policy
 		members []member
-		lost    bool
 		late    bool // the sorry server is not in the kernel yet
 		want    string
 		message string
@@ -92,55 +90,55 @@ func TestReadyMessage(t *testing.T) {
 			want:    "False AllRealServersDown", message: "all real servers of " + service + " are down (see status.realServers)",
 		},
 		"all are down and the sorry server is active": {
-			policy: sorry, members: []member{down("10.0.0.1")}, lost: true,
+			policy: sorry, members: []member{down("10.0.0.1")},
 			want: "False AllRealServersDown", message: "all real servers of " + service + " are down (see status.realServers); new connections go to the sorry server 192.168.11.150",
 		},
 		"the quorum is lost and the sorry server is active": {
-			policy: sorry, members: []member{up("10.0.0.1", 1), {addr: "10.0.0.2", weight: 2, health: health.Down}}, lost: true,
+			policy: sorry, members: []member{up("10.0.0.1", 1), {addr: "10.0.0.2", weight: 2, health: health.Down}},
 			want:    "False QuorumLost",
 			message: service + " has a healthy weight of 1 out of 3, and its quorum is 2; new connections go to the sorry server 192.168.11.150",
 		},
 		"the sorry server is not programmed yet": {
-			policy: sorry, members: []member{up("10.0.0.1", 1), down("10.0.0.2")}, lost: true, late: true,
+			policy: sorry, members: []member{up("10.0.0.1", 1), down("10.0.0.2")}, late: true,
 			want:    "False QuorumLost",
 			message: service + " has a healthy weight of 1 out of 2, and its quorum is 2; the sorry server 192.168.11.150 is not programmed yet",
 		},
 		"the quorum is lost without a sorry server": {
-			policy: plan.Policy{Quorum: 2, Scale: 1}, members: []member{up("10.0.0.1", 1), down("10.0.0.2")}, lost: true,
+			policy: plan.Policy{Quorum: 2, Scale: 1}, members: []member{up("10.0.0.1", 1), down("10.0.0.2")},
 			want: "False QuorumLost", message: service + " has a healthy weight of 1 out of 2, and its quorum is 2",
 		},
 		"weights are unscaled": {
 			policy:  plan.Policy{Quorum: 300, Scale: 100},
-			members: []member{{addr: "10.0.0.1", weight: 2, health: health.Up, kernel: 17}, {addr: "10.0.0.2", weight: 2, health: health.Down}}, lost: true,
-			want: "False QuorumLost", message: service + " has a healthy weight of 2 out of 4, and its quorum is 3",
+			members: []member{{addr: "10.0.0.1", weight: 2, health: health.Up, kernel: 17}, {addr: "10.0.0.2", weight: 2, health: health.Down}},
+			want:    "False QuorumLost", message: service + " has a healthy weight of 2 out of 4, and its quorum is 3",
 		},
 		"the quorum is rounded up": {
 			policy:  plan.Policy{Quorum: 150, Scale: 100},
-			members: []member{up("10.0.0.1", 1), down("10.0.0.2"), down("10.0.0.3")}, lost: true,
-			want: "False QuorumLost", message: service + " has a healthy weight of 1 out of 3, and its quorum is 2",
+			members: []member{up("10.0.0.1", 1), down("10.0.0.2"), down("10.0.0.3")},
+			want:    "False QuorumLost", message: service + " has a healthy weight of 1 out of 3, and its quorum is 2",
 		},
 		"the quorum is lost and some are excluded": {
 			policy:  plan.Policy{Quorum: 2, Scale: 1},
-			members: []member{up("10.0.0.1", 1), down("10.0.0.2"), out("10.0.0.3", "NotPrepared", "no agent"), out("10.0.0.4", "NotAdjacent", "")}, lost: true,
+			members: []member{up("10.0.0.1", 1), down("10.0.0.2"), out("10.0.0.3", "NotPrepared", "no agent"), out("10.0.0.4", "NotAdjacent", "")},
 			want:    "False QuorumLost",
 			message: service + " has a healthy weight of 1 out of 2, and its quorum is 2; 2 real servers are excluded, for example 10.0.0.3: no agent",
 		},
 		"the quorum waits for check results": {
-			policy: plan.Policy{Quorum: 2, Scale: 1}, members: []member{up("10.0.0.1", 1), {addr: "10.0.0.2", weight: 1}}, lost: true,
+			policy: plan.Policy{Quorum: 2, Scale: 1}, members: []member{up("10.0.0.1", 1), {addr: "10.0.0.2", weight: 1}},
 			want:    "Unknown Pending",
 			message: service + " has a healthy weight of 1 out of 2, and its quorum is 2; waiting for the first health checks of other real servers",
 		},
 		"no check results yet": {
-			policy: plan.Policy{Quorum: 2, Scale: 1}, members: []member{{addr: "10.0.0.1", weight: 2}}, lost: true,
+			policy: plan.Policy{Quorum: 2, Scale: 1}, members: []member{{addr: "10.0.0.1", weight: 2}},
 			want: "Unknown Pending", message: "waiting for the first health check results of " + service,
 		},
 		"check results are pending while the sorry server is active": {
-			policy: sorry, members: []member{up("10.0.0.1", 1), {addr: "10.0.0.2", weight: 1}}, lost: true,
+			policy: sorry, members: []member{up("10.0.0.1", 1), {addr: "10.0.0.2", weight: 1}},
 			want:    "False QuorumLost",
 			message: service + " has a healthy weight of 1 out of 2, and its quorum is 2; new connections go to the sorry server 192.168.11.150",
 		},
 		"pending results cannot restore the quorum": {
-			policy: plan.Policy{Quorum: 3, Scale: 1}, members: []member{up("10.0.0.1", 1), {addr: "10.0.0.2", weight: 1}}, lost: true,
+			policy: plan.Policy{Quorum: 3, Scale: 1}, members: []member{up("10.0.0.1", 1), {addr: "10.0.0.2", weight: 1}},
 			want: "False QuorumLost", message: service + " has a healthy weight of 1 out of 2, and its quorum is 3",
 		},
 		"up, and not in the kernel yet": {
@@ -154,10 +152,8 @@ func TestReadyMessage(t *testing.T) {
 				tc.source(&f.vs.Spec)
 			}
 			key := f.addService("192.168.11.200", 80, tc.policy, tc.members...)
-			if tc.lost && !tc.late {
-				f.loseQuorum(key)
-			} else if tc.lost {
-				f.out.Addresses[key.Key.Addr].QuorumLost[key] = struct{}{}
+			if address := f.out.Addresses[vip]; tc.late {
+				delete(address.State.Destinations, address.Desired.SorryKey(key))
 			}
 			got := VirtualServer(f.out)
 			if have := inShort(got)["Ready"]; have != tc.want {
@@ -172,12 +168,7 @@ func TestReadyMessage(t *testing.T) {
 
 func TestReadyReportsOverruledChecks(t *testing.T) {
 	f := newFarm(pods("192.168.11.200"))
-	key := f.addService("192.168.11.200", 80, plan.Policy{Overrule: true}, member{addr: "10.0.0.1", pod: "web-1", weight: 1, health: health.Down})
-	address := f.out.Addresses[key.Key.Addr]
-	server := netstate.DestinationKey{Service: key, Addr: netip.MustParseAddr("10.0.0.1"), Port: 80}
-	address.State.Destinations[server] = netstate.Destination{Method: netstate.DR, Weight: 1}
-	address.Overruled = map[netstate.ServiceKey]struct{}{key: {}}
-	f.out.Addresses[key.Key.Addr] = address
+	f.addService("192.168.11.200", 80, plan.Policy{Overrule: true}, member{addr: "10.0.0.1", pod: "web-1", weight: 1, health: health.Down})
 	got := VirtualServer(f.out)
 	if have := inShort(got)["Ready"]; have != "True ChecksOverruled" {
 		t.Errorf("Ready is %s, want True ChecksOverruled", have)
@@ -203,10 +194,9 @@ func TestOneFailingServiceDecidesReady(t *testing.T) {
 func TestSorryServerIsNotListed(t *testing.T) {
 	f := newFarm(pods("192.168.11.200"))
 	policy := plan.Policy{Quorum: 2, Scale: 1, Sorry: netip.MustParseAddr("192.168.11.150")}
-	key := f.addService("192.168.11.200", 80, policy,
+	f.addService("192.168.11.200", 80, policy,
 		member{addr: "10.0.0.1", pod: "web-1", weight: 1, health: health.Up},
 		member{addr: "192.168.11.150", draining: true})
-	f.loseQuorum(key)
 	got := VirtualServer(f.out)
 	want := []shown{{"10.0.0.1", "web-1", 1, "Draining", "the quorum is lost; new connections go to the sorry server 192.168.11.150"}}
 	if diff := cmp.Diff(want, rows(got)); diff != "" {

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/abbreviate"
 )
 
@@ -110,6 +110,7 @@ func (e entry) status(in Outcome, before *v1alpha1.RealServerStatus) v1alpha1.Re
 		Address: e.id.Addr().String(), Port: int32(e.id.Port()), Weight: int32(e.server.weight), Pod: e.server.pod,
 		State: e.observed.state, Reason: abbreviate.Text(e.observed.reason, maxReasonLength), Since: seconds(in.Now),
 	}
+	status.Ejected = e.server.cause == plan.Ejected && status.State == v1alpha1.ObservedDown
 	if !e.observed.since.IsZero() {
 		status.Since = seconds(e.observed.since)
 	}
@@ -150,7 +151,7 @@ func activeServer(vs *v1alpha1.VirtualServer, vip netip.Addr, address *Address) 
 	if vs.Spec.Floating == nil {
 		return ""
 	}
-	if active := address.Desired.ActiveServer(types.NamespacedName{Namespace: vs.Namespace, Name: vs.Name}, address.State); active.IsValid() {
+	if active := address.Desired.ActiveServer(nameOf(vs), address.State, address.Decisions); active.IsValid() {
 		return active.String()
 	}
 	return byAddress(vs.Status.Addresses)[vip.String()].ActiveServer

@@ -26,8 +26,6 @@ type survey struct {
 	services map[netstate.ServiceKey]*serviceSummary
 	// order lists the keys of services, sorted.
 	order []netstate.ServiceKey
-	// broken is the first destinationState.broken.
-	broken Failure
 }
 
 // destinationState is the state of one real server in one service.
@@ -38,7 +36,8 @@ type destinationState struct {
 	// health and detail combine its checks and readiness, if it is included.
 	health health.Status
 	detail observation
-	// weight is its weight in the kernel.
+	cause  plan.Cause
+	// weight is its weight in the kernel, or its share of that of its node.
 	weight uint32
 	// broken is why the connections that it gets fail.
 	broken Failure
@@ -61,8 +60,7 @@ func newSurvey(in Outcome) survey {
 		services: map[netstate.ServiceKey]*serviceSummary{}, order: servicesOf(in),
 	}
 	for _, service := range s.order {
-		s.services[service] = newServiceSummary(in.Addresses[service.Key.Addr], service)
-		s.services[service].report = in.Report
+		s.services[service] = newServiceSummary(in, in.Addresses[service.Key.Addr], service)
 	}
 	for i := range in.VirtualServer.Spec.RealServers {
 		server := &in.VirtualServer.Spec.RealServers[i]
@@ -76,7 +74,6 @@ func newSurvey(in Outcome) survey {
 			if t := s.services[key.Service]; t != nil {
 				id := s.serverOf(key)
 				found := inspect(in, address, key, s.listed[id])
-				s.broken = cmp.Or(s.broken, found.broken)
 				t.count(key.Addr, found)
 				s.at(id).add(found, t)
 			}
@@ -102,25 +99,16 @@ func (s *survey) serverOf(key netstate.DestinationKey) netip.AddrPort {
 	return netip.AddrPortFrom(key.Addr, 0)
 }
 
-// expandPods replaces each node destination with its pods. Healthy pods get the node's weight
-// first.
+// expandPods replaces each node destination of the plan with its pods.
 func expandPods(in Outcome, address Address) Address {
-	up := func(key netstate.DestinationKey) bool {
-		_, unready := address.Desired.Unready[key]
-		status, _ := healthOf(in, address.Desired.Checks[key])
-		_, ejected := address.Ejected[key]
-		return !unready && !ejected && status == health.Up
-	}
-	if in.Report != nil {
-		address.Desired = address.Desired.WithReportedWeights(func(probe health.Probe) health.Feedback { return in.Report(probe).Feedback })
-	}
-	desired, have := address.Desired.ExpandPods(netstate.Observation{State: address.State}, up)
+	desired, _ := address.Desired.WithReportedWeights(func(probe health.Probe) health.Feedback { return in.report(probe).Feedback }, nil).
+		ExpandPods(netstate.Observation{}, func(netstate.DestinationKey) bool { return false })
 	for key, pod := range desired.Delivered {
 		if pod.Leaving {
 			delete(desired.State.Destinations, key) // It stays only for its open connections.
 		}
 	}
-	address.Desired, address.State = desired, have.State
+	address.Desired = desired
 	return address
 }
 
@@ -146,7 +134,7 @@ func (s *survey) addDraining(address Address, now time.Time) {
 		}
 	}
 	for key, pod := range address.Desired.Delivered {
-		if _, present := address.State.Destinations[key]; present && pod.Leaving && s.services[key.Service] != nil {
+		if _, present := address.State.Destinations[pod.Node(key)]; present && pod.Leaving && s.services[key.Service] != nil {
 			s.at(s.serverOf(key)).draining = now
 		}
 	}
@@ -177,26 +165,27 @@ func inspect(in Outcome, address Address, key netstate.DestinationKey, listed pl
 	if !found.included {
 		return found
 	}
+	decision := address.Decisions.Of(&address.Desired, key, plan.Health{
+		Status:  func(probe health.Probe) health.Status { return in.report(probe).Status },
+		OnTrial: func(probe health.Probe) bool { return in.report(probe).Feedback.OnTrial },
+	})
+	found.cause, found.health = decision.Cause, decision.Cause.Status()
+	found.detail = in.explain(decision, address.Desired.Checks[key])
+	// The kernel can lack a weight that was decided, if an operation has failed.
 	found.weight = budget.WeightOf(address.State.Destinations[key])
-	found.health, found.detail = healthOf(in, address.Desired.Checks[key])
-	found.tunnel = brokenTunnel(in, address.Desired.Checks[key])
-	if found.tunnel.isSet() {
-		found.health = health.Down
-		found.detail.reason = found.tunnel.String()
+	if pod, delivered := address.Desired.Delivered[key]; delivered {
+		found.weight = min(decision.Weight, budget.WeightOf(address.State.Destinations[pod.Node(key)]))
 	}
-	if e, ejected := address.Ejected[key]; ejected && found.health != health.Down {
-		found.health = health.Down
-		found.detail = observation{reason: reasonOfEjection(e), since: e.Since}
+	if decision.Cause == plan.BrokenTunnel {
+		found.tunnel = tunnelFailure(decision.Check)
+	}
+	if decision.Cause == plan.Unready {
+		return found
 	}
 	if broken := address.Broken[key].failure(); broken.isSet() && found.weight > 0 {
-		found.broken = broken
-		found.health = health.Down
-		found.detail = observation{reason: broken.String()}
+		found.broken, found.health, found.detail = broken, health.Down, observation{reason: broken.String()}
 	}
-	if why, unready := address.Desired.Unready[key]; unready {
-		found.health = health.Down
-		found.detail = observation{reason: cmp.Or(why, "its pod is not ready")}
-	} else if server.Pod != "" {
+	if server.Pod != "" {
 		found.podChecks = address.Desired.Checks[key]
 	}
 	return found
@@ -228,9 +217,10 @@ type serverState struct {
 	why             string
 	// excluded is why a service excludes it. A transient reason is kept only if there is no other.
 	excluded Failure
-	// health and detail are the worst among the services that include it.
+	// health, detail and cause are the worst among the services that include it.
 	health health.Status
 	detail observation
+	cause  plan.Cause
 	// included counts those services, and active the ones that send it new connections.
 	included, active int
 	// sorry is the sorry server that gets its new connections, if any.
@@ -248,7 +238,7 @@ func (p *serverState) add(found destinationState, t *serviceSummary) {
 	if !found.included {
 		return
 	}
-	p.mergeHealth(found.health, found.detail)
+	p.mergeHealth(found.health, found.detail, found.cause)
 	p.included++
 	if found.weight > 0 && !found.broken.isSet() && !found.tunnel.isSet() {
 		p.active++
@@ -271,12 +261,12 @@ func (p *serverState) configure(server plan.Server) {
 }
 
 // mergeHealth keeps the worst status and, among healthy ones, the latest transition.
-func (p *serverState) mergeHealth(status health.Status, detail observation) {
+func (p *serverState) mergeHealth(status health.Status, detail observation, cause plan.Cause) {
 	switch {
 	case p.included == 0,
 		status == health.Down && p.health != health.Down,
 		status == health.Unknown && p.health == health.Up:
-		p.health, p.detail = status, detail
+		p.health, p.detail, p.cause = status, detail, cause
 	case status == health.Up && p.health == health.Up && detail.since.After(p.detail.since):
 		p.detail = detail
 	}
@@ -332,34 +322,42 @@ func (f Failure) String() string {
 	return f.Reason + ": " + f.Message
 }
 
-// healthOf combines the checks of a destination, and names the one that decided.
-func healthOf(in Outcome, checks []plan.Check) (health.Status, observation) {
-	worst, detail := health.Up, observation{}
-	for _, check := range checks {
-		var found health.Report
-		if in.Report != nil {
-			found = in.Report(check.Probe)
-		}
-		name := checkName(check)
-		switch found.Status {
-		case health.Down:
-			reason := name + " failed"
-			if found.LastError != "" {
-				reason = name + ": " + found.LastError
-			}
-			return health.Down, observation{reason: reason, since: found.Since}
-		case health.Unknown:
-			if worst == health.Up {
-				worst = health.Unknown
-				detail = observation{reason: name + " has no result yet", since: found.Since}
-			}
-		case health.Up:
-			if worst == health.Up && found.Since.After(detail.since) {
-				detail.since = found.Since
+// explain words a decision about a server with these checks.
+func (in Outcome) explain(decision plan.Decision, checks []plan.Check) (detail observation) {
+	switch decision.Cause {
+	case plan.Healthy, plan.Ramping, plan.Spare:
+		for _, check := range checks {
+			if since := in.report(check.Probe).Since; since.After(detail.since) {
+				detail.since = since
 			}
 		}
+	case plan.Unchecked:
+		return observation{reason: checkName(decision.Check) + " has no result yet", since: in.report(decision.Check.Probe).Since}
+	case plan.FailedCheck, plan.Overruled, plan.Suspect:
+		report := in.report(decision.Check.Probe)
+		if report.LastError == "" {
+			return observation{reason: checkName(decision.Check) + " failed", since: report.Since}
+		}
+		return observation{reason: checkName(decision.Check) + ": " + report.LastError, since: report.Since}
+	case plan.BrokenTunnel:
+		return observation{reason: tunnelFailure(decision.Check).String(), since: in.report(decision.Check.Probe).Since}
+	case plan.Unready:
+		return observation{reason: cmp.Or(decision.Detail, "its pod is not ready")}
+	case plan.Ejected:
+		return observation{reason: EjectedReason(decision.Detail), since: decision.Since}
+	case plan.SilentNode:
+		return observation{reason: decision.Detail, since: decision.Since}
+	case plan.DownAtPeer:
+		return observation{reason: "the active director gives it no connections"}
 	}
-	return worst, detail
+	return detail
+}
+
+func (in Outcome) report(probe health.Probe) health.Report {
+	if in.Report == nil {
+		return health.Report{}
+	}
+	return in.Report(probe)
 }
 
 func checkName(check plan.Check) string {

@@ -19,6 +19,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 )
 
 // member describes a real server of one service, in the plan and in the kernel.
@@ -33,18 +34,21 @@ type member struct {
 	message string
 	unready string
 	health  health.Status
-	// kernel overrides its weight in the kernel; absent removes it there.
+	// kernel overrides the weight that Evaluate gives it; absent removes it from the kernel.
 	kernel   int
 	draining bool
 }
 
 const absent = -1
 
-// farm builds an Outcome by hand, one service at a time.
+// farm builds a plan by hand, one service at a time, and an Outcome from its evaluation.
 type farm struct {
 	vs      *v1alpha1.VirtualServer
 	results map[health.Target]health.Status
 	lookups int
+	members map[netstate.DestinationKey]member
+	// ejected is plan.Health.Ejected.
+	ejected ejection.Set
 	out     Outcome
 }
 
@@ -61,7 +65,7 @@ func pods(vips ...string) *v1alpha1.VirtualServer {
 }
 
 func newFarm(vs *v1alpha1.VirtualServer) *farm {
-	f := &farm{vs: vs, results: map[health.Target]health.Status{}}
+	f := &farm{vs: vs, results: map[health.Target]health.Status{}, members: map[netstate.DestinationKey]member{}}
 	f.out = Outcome{
 		VirtualServer: vs, Now: noon, Addresses: map[netip.Addr]Address{},
 		Report: func(probe health.Probe) health.Report {
@@ -82,7 +86,7 @@ func (f *farm) addService(vip string, port uint16, policy plan.Policy, members .
 	address, known := f.out.Addresses[key.Addr]
 	if !known {
 		address = Address{
-			Director: "node-a", Programmed: true, State: netstate.New(),
+			Director: "node-a", Programmed: true,
 			Desired: plan.Desired{
 				Stored: plan.Stored{
 					Key: key, State: netstate.New(), Checks: map[netstate.DestinationKey][]plan.Check{},
@@ -91,16 +95,17 @@ func (f *farm) addService(vip string, port uint16, policy plan.Policy, members .
 				},
 				Servers: map[netstate.DestinationKey]plan.Server{},
 			},
-			Draining: map[netstate.DestinationKey]time.Time{}, QuorumLost: map[netstate.ServiceKey]struct{}{},
 		}
 	}
 	service := netstate.ServiceKey{Key: key, Protocol: netstate.TCP, Port: port}
 	address.Desired.Owners[service] = nameOf(f.vs)
 	address.Desired.Policies[service] = &policy
+	address.Desired.State.Services[service] = netstate.Service{Scheduler: "wrr"}
 	for _, m := range members {
 		f.put(address, service, policy, m)
 	}
 	f.out.Addresses[key.Addr] = address
+	f.evaluate()
 	return service
 }
 
@@ -110,10 +115,7 @@ func (f *farm) put(address Address, service netstate.ServiceKey, policy plan.Pol
 		key.Port = m.port
 	}
 	scale := max(1, policy.Scale)
-	if m.draining {
-		address.State.Destinations[key] = netstate.Destination{Method: netstate.DR}
-		address.Draining[key] = noon.Add(-10 * time.Second)
-	}
+	f.members[key] = m
 	if m.state == "" && m.draining {
 		return // it has left the plan
 	}
@@ -136,25 +138,30 @@ func (f *farm) put(address Address, service netstate.ServiceKey, policy plan.Pol
 	if m.unready != "" {
 		address.Desired.Unready[key] = m.unready
 	}
-	if m.kernel > 0 {
-		weight = uint32(m.kernel)
-	}
-	if m.kernel != absent && m.health == health.Up && m.unready == "" {
-		address.State.Destinations[key] = netstate.Destination{Method: netstate.DR, Weight: weight}
-	}
 }
 
-// loseQuorum marks the quorum as lost and activates the sorry server.
-func (f *farm) loseQuorum(service netstate.ServiceKey) {
-	address := f.out.Addresses[service.Key.Addr]
-	address.QuorumLost[service] = struct{}{}
-	if sorry := address.Desired.Policies[service].Sorry; sorry.IsValid() {
-		for key, destination := range address.State.Destinations {
-			destination.Weight = 0
-			address.State.Destinations[key] = destination
+// evaluate derives the kernel's state from the current plans and check results.
+func (f *farm) evaluate() {
+	for vip, address := range f.out.Addresses {
+		known := healthFrom(f.out.Report)
+		known.Ejected = f.ejected
+		state, memory, _ := plan.Evaluate(address.Desired, netstate.Observation{}, known, plan.Memory{}, noon)
+		address = evaluated(address, state, memory)
+		for key, m := range f.members {
+			switch {
+			case key.Service.Key.Addr != vip:
+			case m.kernel == absent:
+				delete(state.Destinations, key)
+			case m.kernel > 0:
+				state.Destinations[key] = netstate.Destination{Method: netstate.DR, Weight: uint32(m.kernel)}
+			case m.draining:
+				state.Destinations[key] = netstate.Destination{Method: netstate.DR, Weight: state.Destinations[key].Weight}
+				address.Draining[key] = noon.Add(-10 * time.Second)
+			}
 		}
-		address.State.Destinations[netstate.DestinationKey{Service: service, Addr: sorry, Port: service.Port}] = netstate.Destination{Method: netstate.DR, Weight: 1}
+		f.out.Addresses[vip] = address
 	}
+	f.lookups = 0
 }
 
 // shown is a row of status.realServers.
@@ -288,13 +295,11 @@ func TestPermanentExclusionTakesPrecedence(t *testing.T) {
 
 func TestDrainingSinceIsTheEarliestStart(t *testing.T) {
 	f := newFarm(pods("192.168.11.200"))
-	for i, port := range []uint16{80, 81, 82, 83, 84, 85} {
+	for _, port := range []uint16{80, 81, 82, 83, 84, 85} {
 		f.addService("192.168.11.200", port, plan.Policy{}, member{addr: "10.244.0.1", draining: true})
-		for key := range f.out.Addresses[vip].Draining {
-			if key.Service.Port == port {
-				f.out.Addresses[vip].Draining[key] = noon.Add(-time.Duration(1+i%3) * time.Minute)
-			}
-		}
+	}
+	for key := range f.out.Addresses[vip].Draining {
+		f.out.Addresses[vip].Draining[key] = noon.Add(-time.Duration(1+key.Service.Port%3) * time.Minute)
 	}
 	got := VirtualServer(f.out).RealServers
 	if len(got) != 1 || !got[0].Since.Time.Equal(noon.Add(-3*time.Minute).Truncate(time.Second)) {
@@ -394,10 +399,7 @@ func TestStatusDoesNotDependOnOrder(t *testing.T) {
 			for i := range rapid.IntRange(0, 8).Draw(t, "members") {
 				members = append(members, drawMember(t, fmt.Sprintf("10.244.0.%d", i+1)))
 			}
-			service := f.addService(vip, 80, plan.Policy{Sorry: netip.MustParseAddr("192.168.11.150"), Quorum: 2}, members...)
-			if rapid.Bool().Draw(t, "lost") {
-				f.loseQuorum(service)
-			}
+			f.addService(vip, 80, plan.Policy{Sorry: netip.MustParseAddr("192.168.11.150"), Quorum: 2}, members...)
 		}
 		for i := range rapid.IntRange(0, 5).Draw(t, "listed") {
 			f.vs.Spec.RealServers = append(f.vs.Spec.RealServers, v1alpha1.RealServer{Address: v1alpha1.IPAddress(fmt.Sprintf("10.244.0.%d", i+6))})

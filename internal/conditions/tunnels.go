@@ -3,28 +3,16 @@ package conditions
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// brokenTunnel returns the failure of a destination whose node's tunnel is broken or on trial, or the zero Failure.
-// The tunnel to a dead node fails too, so the failure of an earlier check takes precedence.
-func brokenTunnel(in Outcome, checks []plan.Check) Failure {
-	i := slices.IndexFunc(checks, func(check plan.Check) bool { return check.Probe.Target.Type == health.Tunnel })
-	fails := func(check plan.Check) bool {
-		report := in.Report(check.Probe)
-		return report.Status == health.Down || report.Feedback.OnTrial
-	}
-	if i < 0 || in.Report == nil || slices.IndexFunc(checks, fails) != i {
-		return Failure{}
-	}
+func tunnelFailure(check plan.Check) Failure {
 	return Failure{v1alpha1.ReasonTunnelBroken, fmt.Sprintf(
-		"neither clients nor probes get a reply through the tunnel to node %s (%s)", checks[i].Name, checks[i].Probe.Target.Addr)}
+		"neither clients nor probes get a reply through the tunnel to node %s (%s)", check.Name, check.Probe.Target.Addr)}
 }
 
 func tunnelRemedy(vs *v1alpha1.VirtualServer) string {

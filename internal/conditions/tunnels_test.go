@@ -37,19 +37,17 @@ func TestReadyReportsBrokenTunnel(t *testing.T) {
 		node := health.Probe{Target: health.Target{Type: health.RemoteNode, Addr: netip.MustParseAddr("100.64.0.3")}}
 		tunnel := health.Probe{Target: health.Target{Type: health.Tunnel, Addr: node.Target.Addr}}
 		address.Desired.Checks[server] = []plan.Check{{Name: "node", Probe: node}, {Name: "cloud-1", Probe: tunnel}}
-		if len(tc.members) == 1 || tc.onTrial {
-			address.State.Destinations[server] = netstate.Destination{Method: netstate.TUN, Weight: 1}
-		}
 		others := f.out.Report
 		f.out.Report = func(p health.Probe) health.Report {
 			if p == tunnel && tc.onTrial {
 				return health.Report{Status: health.Up, Feedback: health.Feedback{OnTrial: true}}
 			}
 			if status, found := map[health.Probe]health.Status{node: tc.node, tunnel: health.Down}[p]; found {
-				return health.Report{Status: status}
+				return health.Report{Status: status, Unconfirmed: p == tunnel}
 			}
 			return others(p)
 		}
+		f.evaluate()
 		got := VirtualServer(f.out)
 		if have := inShort(got)["Ready"]; have != tc.want || int(got.RealServerCounts.Ready) != len(tc.members)-1 {
 			t.Errorf("%s: Ready is %s with %+v, want %s without the remote pod", name, have, got.RealServerCounts, tc.want)

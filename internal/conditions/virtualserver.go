@@ -17,7 +17,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/egress"
-	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
@@ -75,10 +74,8 @@ type Address struct {
 	Draining map[netstate.DestinationKey]time.Time
 	// QuorumLost is the set of services whose quorum is lost.
 	QuorumLost map[netstate.ServiceKey]struct{}
-	// Overruled is the set of services whose failed health checks are being ignored.
-	Overruled map[netstate.ServiceKey]struct{}
-	// Ejected are the servers that passive failure detection has taken out of service.
-	Ejected ejection.Set
+	// Decisions explains the weights of the real servers.
+	Decisions plan.Decisions
 	// Egress concerns only the VirtualServer of the Outcome.
 	Egress egress.Report
 }
@@ -98,10 +95,10 @@ func VirtualServer(in Outcome) v1alpha1.VirtualServerStatus {
 	} else if ready.status == metav1.ConditionTrue {
 		ready.message = fmt.Sprintf("%d of %d real servers are receiving new connections", counts.Ready, counts.Total)
 	}
-	if overruled := in.overruled(); overruled != "" && ready.status == metav1.ConditionTrue {
+	if overruled := survey.overruled(); overruled != "" && ready.status == metav1.ConditionTrue {
 		ready.reason, ready.message = v1alpha1.ReasonChecksOverruled, overruled
 	}
-	if dropped := cmp.Or(in.dropped(), survey.broken, in.capped()); dropped.isSet() && ready.status == metav1.ConditionTrue {
+	if dropped := cmp.Or(in.dropped(), survey.broken(), in.capped()); dropped.isSet() && ready.status == metav1.ConditionTrue {
 		ready = notReady(dropped.Reason, dropped.Message)
 	}
 	ready = survey.withTunnels(in.withFilters(ready), vs)
@@ -217,13 +214,21 @@ func (in Outcome) dropped() Failure {
 }
 
 // overruled returns a message for the first service whose health checks are overruled, or "".
-func (in Outcome) overruled() string {
-	for _, service := range servicesOf(in) {
-		if _, overruled := in.Addresses[service.Key.Addr].Overruled[service]; overruled {
+func (s survey) overruled() string {
+	for _, service := range s.order {
+		if s.services[service].overruled > 0 {
 			return "all real servers of " + describe(service) + " fail their health checks but stay in service because whenAllFail is Overrule; verify the checks"
 		}
 	}
 	return ""
+}
+
+// broken returns why the connections to a server fail although its checks may pass.
+func (s survey) broken() (failure Failure) {
+	for _, service := range s.order {
+		failure = cmp.Or(failure, s.services[service].broken)
+	}
+	return failure
 }
 
 func (s *conditionSet) ready(accepted, programmed metav1.Condition, ready readiness) {

@@ -71,10 +71,9 @@ func (s scene) outcome() Outcome {
 	}}}}
 	for _, key := range plan.Keys(s.vs) {
 		desired, _ := plan.For(plan.Snapshot{Key: key, Pool: pool, VirtualServers: []v1alpha1.VirtualServer{*s.vs}})
-		address := Address{Director: "node-a", Programmed: true, Desired: desired, Draining: map[netstate.DestinationKey]time.Time{}}
-		status := func(probe health.Probe) health.Status { return out.Report(probe).Status }
-		known := plan.Health{Status: status}
-		address.State, _, _ = plan.Evaluate(desired, netstate.Observation{}, known, plan.Memory{}, noon)
+		address := Address{Director: "node-a", Programmed: true, Desired: desired}
+		state, memory, _ := plan.Evaluate(desired, netstate.Observation{}, healthFrom(out.Report), plan.Memory{}, noon)
+		address = evaluated(address, state, memory)
 		for _, server := range s.draining {
 			leaving := netstate.DestinationKey{
 				Service: netstate.ServiceKey{Key: key, Protocol: netstate.TCP, Port: 80},

@@ -18,11 +18,12 @@ import (
 // WithReportedWeights returns the plan with the weights that real servers reported in their health
 // check responses. A server at weight 0 stays at 0. Services with a netstate.Ordered scheduler keep
 // their configured weights, because each director probes independently and all must build the same
-// hash table.
-func (d Desired) WithReportedWeights(answer func(health.Probe) health.Feedback) Desired {
+// hash table. So do the servers in peer, which is Health.Peer.
+func (d Desired) WithReportedWeights(answer func(health.Probe) health.Feedback, peer map[netstate.DestinationKey]health.Status) Desired {
 	weights := map[netstate.DestinationKey]uint32{}
 	for key, checks := range d.Checks {
-		if weight, reported := reportedWeight(checks, answer); reported && !d.State.Services[key.Service].Ordered() {
+		_, followed := peer[key]
+		if weight, reported := reportedWeight(checks, answer); reported && !followed && !d.State.Services[key.Service].Ordered() {
 			weights[key] = weight
 		}
 	}

@@ -45,7 +45,7 @@ func TestWithReportedWeights(t *testing.T) {
 			desired := desiredOf(weights{testWeb1: tc.desiredWeight}, tc.checks...)
 			desired.State.Services[testWeb] = netstate.Service{Scheduler: tc.scheduler}
 			desired.Policies[testWeb] = &Policy{Scale: tc.scale}
-			got := desired.WithReportedWeights(reporting(tc.answers)).State.Destinations[testWeb1].Weight
+			got := desired.WithReportedWeights(reporting(tc.answers), nil).State.Destinations[testWeb1].Weight
 			if got != tc.want {
 				t.Errorf("weight = %d, want %d", got, tc.want)
 			}

@@ -35,6 +35,8 @@ type Memory struct {
 	Chose map[netstate.ServiceKey]bool
 	// Ejected is the part of Health.Ejected that is in effect.
 	Ejected ejection.Set
+	// Decisions explains the weights to the status. The next call does not read it.
+	Decisions Decisions
 }
 
 // Health is what a director knows about the servers of a plan. Only Status is required.
@@ -42,7 +44,11 @@ type Health struct {
 	Status func(health.Probe) health.Status
 	// Unconfirmed returns health.Report.Unconfirmed.
 	Unconfirmed func(health.Probe) bool
-	Ejected     ejection.Set
+	// OnTrial returns health.Feedback.OnTrial.
+	OnTrial func(health.Probe) bool
+	Ejected ejection.Set
+	// Peer holds the results of the active director that replace the checks and the readiness of servers.
+	Peer map[netstate.DestinationKey]health.Status
 	// Followed holds the servers that the active director chose for floating services.
 	Followed map[netstate.DestinationKey]bool
 	// PodRuns returns false if no pod has this name and address any longer.
@@ -75,7 +81,7 @@ func Evaluate(desired Desired, have netstate.Observation, h Health, memory Memor
 	desired, have = desired.ExpandPods(have, memory.wasUp)
 	e := evaluation{
 		desired: desired, have: have, inKernel: inKernel, memory: memory, now: now, health: h,
-		want: netstate.New(),
+		want: netstate.New(), kept: map[netstate.DestinationKey]Cause{},
 		later: Memory{
 			Ramping:    map[netstate.DestinationKey]time.Time{},
 			FullWeight: map[netstate.DestinationKey]netstate.Destination{},
@@ -116,6 +122,7 @@ func Evaluate(desired Desired, have netstate.Observation, h Health, memory Memor
 	// The destinations of kube-proxy are not in the plan either. This step comes after drain, so that it can undo
 	// their removal.
 	e.leaveToProxy()
+	e.recordDecisions(conditions)
 	desired.collapsePods(e.want)
 	e.keepSilentNodes()
 	return e.want, e.later, e.next
@@ -137,6 +144,8 @@ type evaluation struct {
 	health  Health
 	// inKernel has the destinations of nodes, where have has their pods.
 	inKernel map[netstate.DestinationKey]netstate.Destination
+	// kept has the servers that count as up although they are down, as Overruled or Suspect.
+	kept map[netstate.DestinationKey]Cause
 	// want, later and next are the results.
 	want  netstate.State
 	later Memory
@@ -171,7 +180,7 @@ const (
 func (e *evaluation) conditions(statusOf func(health.Probe) health.Status) map[netstate.DestinationKey]condition {
 	conditions := make(map[netstate.DestinationKey]condition, len(e.desired.State.Destinations))
 	for key := range e.desired.State.Destinations {
-		status, initiallyUp := e.desired.CombinedHealth(key, statusOf)
+		status, initiallyUp := e.healthOf(key, statusOf)
 		_, present := e.have.Destinations[key]
 		switch {
 		case status == health.Down:
@@ -222,12 +231,33 @@ func (e *evaluation) setWeight(key netstate.DestinationKey, condition condition)
 
 // quiesces reports whether a destination that is down keeps its connections.
 func (e *evaluation) quiesces(key netstate.DestinationKey) bool {
-	for _, check := range e.desired.Checks[key] {
+	for _, check := range e.checksOf(key) {
 		if check.OnFailure != "" && check.OnFailure != removeAfterGrace && e.health.Status(check.Probe) == health.Down {
 			return check.OnFailure == v1alpha1.OnFailureQuiesce
 		}
 	}
 	return e.desired.Policy(key.Service).Quiesce
+}
+
+// checksOf returns the checks that decide a destination's weight. It has none while a peer's result applies.
+func (e *evaluation) checksOf(key netstate.DestinationKey) []Check {
+	if _, followed := e.health.Peer[key]; followed {
+		return nil
+	}
+	return e.desired.Checks[key]
+}
+
+// healthOf is CombinedHealth, unless a peer's result applies. A peer reports every server without a weight as down,
+// which says nothing about one whose desired weight is 0.
+func (e *evaluation) healthOf(key netstate.DestinationKey, statusOf func(health.Probe) health.Status) (status health.Status, initiallyUp bool) {
+	switch reported, followed := e.health.Peer[key]; {
+	case !followed:
+		return e.desired.CombinedHealth(key, statusOf)
+	case reported == health.Down && e.desired.State.Destinations[key].Weight > 0:
+		return health.Down, false
+	default:
+		return health.Up, true
+	}
 }
 
 // CombinedHealth returns the combined status of a destination's checks. An Unready destination is

@@ -107,10 +107,10 @@ func TestFloatingAddressStaysWithItsServerAfterAReboot(t *testing.T) {
 		"no floating address":                 {planHosts(t), netip.Addr{}},
 	} {
 		kernel, _, _ := Evaluate(tc.desired, netstate.Observation{}, Health{Status: everythingUp}, Memory{}, noon)
-		if got := tc.desired.ActiveServer(types.NamespacedName{Namespace: "shop", Name: "web"}, kernel); got != tc.want {
+		if got := tc.desired.ActiveServer(types.NamespacedName{Namespace: "shop", Name: "web"}, kernel, Decisions{}); got != tc.want {
 			t.Errorf("%s: the active server is %s, want %s", name, got, tc.want)
 		}
-		if got := tc.desired.ActiveServer(types.NamespacedName{Namespace: "shop", Name: "mail"}, kernel); got.IsValid() {
+		if got := tc.desired.ActiveServer(types.NamespacedName{Namespace: "shop", Name: "mail"}, kernel, Decisions{}); got.IsValid() {
 			t.Errorf("%s: another VirtualServer has the active server %s", name, got)
 		}
 	}

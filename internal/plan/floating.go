@@ -122,8 +122,8 @@ func (e *evaluation) rank(key netstate.DestinationKey, c condition, serving bool
 }
 
 // ActiveServer returns the server of a floating service that gets new connections in a kernel, or the zero Addr.
-func (d Desired) ActiveServer(owner types.NamespacedName, have netstate.State) netip.Addr {
-	expanded, seen := d.ExpandPods(netstate.Observation{State: have}, func(netstate.DestinationKey) bool { return false })
+func (d Desired) ActiveServer(owner types.NamespacedName, have netstate.State, decisions Decisions) netip.Addr {
+	expanded, seen := d.ExpandPods(netstate.Observation{State: have}, decisions.hasWeight)
 	for key := range expanded.State.Destinations {
 		if d.Owners[key.Service] == owner && d.Policy(key.Service).Floating.Enabled && seen.Destinations[key].Weight > 0 {
 			return key.Addr

@@ -23,24 +23,25 @@ func (e *evaluation) overrule(conditions map[netstate.DestinationKey]condition, 
 		case !overrules || e.desired.State.Destinations[key].Weight == 0:
 		case condition != down:
 			delete(overruled, key.Service)
-		case e.desired.failsOnlyUserChecks(key, statusOf):
+		case e.failsOnlyUserChecks(key, statusOf):
 			overruled[key.Service] = append(failing, key)
 		}
 	}
 	for service, failing := range overruled {
 		for _, key := range failing {
-			conditions[key] = up
+			conditions[key], e.kept[key] = up, Overruled
 			e.later.Overruled[service] = struct{}{}
 		}
 	}
 }
 
 // failsOnlyUserChecks reports whether a down destination is ready and its node is up.
-func (d Desired) failsOnlyUserChecks(key netstate.DestinationKey, statusOf func(health.Probe) health.Status) bool {
-	if _, unready := d.Unready[key]; unready {
+func (e *evaluation) failsOnlyUserChecks(key netstate.DestinationKey, statusOf func(health.Probe) health.Status) bool {
+	_, followed := e.health.Peer[key]
+	if _, unready := e.desired.Unready[key]; unready || followed {
 		return false
 	}
-	for _, check := range d.Checks[key] {
+	for _, check := range e.desired.Checks[key] {
 		if check.Probe.Target.Type.ChecksNode() && statusOf(check.Probe) == health.Down {
 			return false
 		}
@@ -63,14 +64,14 @@ func (e *evaluation) keepSuspects(conditions map[netstate.DestinationKey]conditi
 	}
 	for key, condition := range conditions {
 		if condition == down && !served[key.Service] && e.passesWithout(key, e.health.Unconfirmed) {
-			conditions[key] = up
+			conditions[key], e.kept[key] = up, Suspect
 		}
 	}
 }
 
 // passesWithout reports whether a destination would be in service if some of its checks passed.
 func (e *evaluation) passesWithout(key netstate.DestinationKey, ignored func(health.Probe) bool) bool {
-	status, initiallyUp := e.desired.CombinedHealth(key, func(p health.Probe) health.Status {
+	status, initiallyUp := e.healthOf(key, func(p health.Probe) health.Status {
 		if ignored(p) {
 			return health.Up
 		}

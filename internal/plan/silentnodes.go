@@ -31,7 +31,7 @@ func (s *Snapshot) onNodeFailure(vs *parsed.VirtualServer, protocol netstate.Pro
 
 // graceStatus returns the status of the check that starts a grace period for a pod's node. Without one, it is Up.
 func (e *evaluation) graceStatus(pod netstate.DestinationKey) health.Status {
-	for _, check := range e.desired.Checks[pod] {
+	for _, check := range e.checksOf(pod) {
 		if check.OnFailure == removeAfterGrace {
 			return e.health.Status(check.Probe)
 		}

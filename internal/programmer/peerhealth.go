@@ -162,20 +162,17 @@ func (p PeerStatuses) yieldsTo(local health.Status) bool {
 	return p.OwnFirst && local != health.Unknown || p.Stale && local == health.Down
 }
 
-// override returns a plan in which the reported servers have the peer's status instead of checks. It
-// sets h.Followed.
-func (p PeerStatuses) override(desired plan.Desired, h *plan.Health) plan.Desired {
+// addTo sets h.Peer and h.Followed to the peer's results that take precedence over those of h.Status.
+func (p PeerStatuses) addTo(h *plan.Health, desired plan.Desired) {
 	own := h.Status
 	if len(p.Statuses) == 0 {
-		return desired
+		return
 	}
-	checks, unready := maps.Clone(desired.Checks), map[netstate.DestinationKey]string{}
-	maps.Copy(unready, desired.Unready)
 	// CombinedHealth needs the weights of pods, which State holds only as sums per node.
 	expanded, _ := desired.ExpandPods(netstate.Observation{}, func(netstate.DestinationKey) bool { return false })
 	reported := podHealthByNode(expanded, p.Statuses, own)
 	maps.Copy(reported, p.Statuses)
-	h.Followed = map[netstate.DestinationKey]bool{}
+	h.Peer, h.Followed = map[netstate.DestinationKey]health.Status{}, map[netstate.DestinationKey]bool{}
 	for key, status := range reported {
 		if desired.Policy(key.Service).Floating.Enabled {
 			// A report shows only who has a weight, so the spare of a floating service looks like a failed server.
@@ -185,19 +182,10 @@ func (p PeerStatuses) override(desired plan.Desired, h *plan.Health) plan.Desire
 			}
 			h.Followed[key] = true
 		}
-		if local, _ := expanded.CombinedHealth(key, own); p.yieldsTo(local) {
-			continue
-		}
-		// The plan has no field for a peer's result. A server without checks counts as up, and an unready one as
-		// down, so the result is expressed in those terms.
-		delete(checks, key)
-		delete(unready, key)
-		if status == health.Down {
-			unready[key] = "another director reports it as down"
+		if local, _ := expanded.CombinedHealth(key, own); !p.yieldsTo(local) {
+			h.Peer[key] = status
 		}
 	}
-	desired.Checks, desired.Unready = checks, unready
-	return desired
 }
 
 // podHealthByNode derives the health of pods that reported does not list from that of their

@@ -26,7 +26,7 @@ type table struct {
 func (k *table) reconcile(desired plan.Desired, peer PeerStatuses) {
 	own := func(p health.Probe) health.Status { return k.statuses[p.Target.Addr] }
 	known := plan.Health{Status: own}
-	desired = peer.override(desired, &known)
+	peer.addTo(&known, desired)
 	want, _, _ := plan.Evaluate(desired, k.have, known, plan.Memory{}, time.Unix(1000, 0))
 	k.have = netstate.Observation{State: want}
 }

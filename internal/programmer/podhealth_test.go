@@ -60,7 +60,7 @@ func (p *podDirector) sync(d plan.Desired, reports []gossip.HealthReport) []goss
 		return reports[0], true
 	})}
 	known := plan.Health{Status: own}
-	d = peer.override(d, &known)
+	peer.addTo(&known, d)
 	p.table, p.memory, _ = plan.Evaluate(d, netstate.Observation{State: p.table}, known, p.memory, time.Unix(1000, 0))
 	return HealthReportsIn(d, p.table, p.memory)
 }

@@ -148,7 +148,7 @@ func (r *reconciler) plan(ctx context.Context, j *job, have netstate.Observation
 	previous := j.entry.outcome
 	j.entry.outcome = Outcome{
 		State: have.State, Draining: memory.Draining, Ramping: memory.Ramping, QuorumLost: lostQuorums(memory), Overruled: memory.Overruled,
-		Ejected: memory.Ejected, Deadlines: memory.Deadlines,
+		Ejected: memory.Ejected, Deadlines: memory.Deadlines, Decisions: memory.Decisions,
 	}
 	// The guard marks a packet unless another director has sent it, which it tells by the MAC address. Without
 	// those addresses, IPVS would schedule such a packet a second time, and it could loop between directors. A key
@@ -184,13 +184,13 @@ func (r *reconciler) target(j *job, have netstate.Observation) (netstate.State, 
 		return withoutAnswers(have.State), plan.Memory{}, 0
 	}
 	desired := j.entry.desired
-	known := plan.Health{Status: r.status, Unconfirmed: r.unconfirmed, PodRuns: r.servers.PodRuns, Ejected: r.servers.Ejected(j.key)}
+	known := plan.Health{Status: r.status, Unconfirmed: r.unconfirmed, OnTrial: r.onTrial, PodRuns: r.servers.PodRuns, Ejected: r.servers.Ejected(j.key)}
 	// The checks of two directors differ for a moment whenever a server fails. With Maglev hashing or a floating
 	// address, they would then choose different servers, so standbys follow the active director.
 	if hasShared(desired) {
-		desired = r.servers.PeerStatuses(desired).override(desired, &known)
+		r.servers.PeerStatuses(desired).addTo(&known, desired)
 	}
-	desired = desired.WithReportedWeights(r.feedback)
+	desired = desired.WithReportedWeights(r.feedback, known.Peer)
 	want, memory, next := plan.Evaluate(desired, budget.WithBackups(have), known, j.entry.memory, time.Now())
 	j.entry.resumed.addTo(want, memory, desired, time.Now())
 	j.applyCaps(want, have.State)
@@ -205,6 +205,8 @@ func (r *reconciler) target(j *job, have netstate.Observation) (netstate.State, 
 func (r *reconciler) status(p health.Probe) health.Status { return r.servers.Report(p).Status }
 
 func (r *reconciler) unconfirmed(p health.Probe) bool { return r.servers.Report(p).Unconfirmed }
+
+func (r *reconciler) onTrial(p health.Probe) bool { return r.feedback(p).OnTrial }
 
 func (r *reconciler) feedback(p health.Probe) health.Feedback { return r.servers.Report(p).Feedback }
 

@@ -45,6 +45,8 @@ type Outcome struct {
 	QuorumLost, Overruled map[netstate.ServiceKey]struct{}
 	// Ejected are the servers that passive failure detection keeps at weight 0.
 	Ejected ejection.Set
+	// Decisions explains the weights of the real servers.
+	Decisions plan.Decisions
 }
 
 // notProgrammed keeps only the observed state. err is nil if the reconcile is still pending.
@@ -63,7 +65,7 @@ func (o Outcome) differs(old Outcome) bool {
 		!maps.Equal(o.State.Destinations, old.State.Destinations) ||
 		!maps.Equal(o.State.Addresses, old.State.Addresses) ||
 		!maps.Equal(o.Draining, old.Draining) || !maps.Equal(o.Ramping, old.Ramping) ||
-		!maps.Equal(o.QuorumLost, old.QuorumLost) || !maps.Equal(o.Overruled, old.Overruled)
+		!maps.Equal(o.QuorumLost, old.QuorumLost) || !maps.Equal(o.Overruled, old.Overruled) || !o.Decisions.SameExceptions(old.Decisions)
 }
 
 // phase is the lifecycle stage of a key on this director.

@@ -166,6 +166,12 @@ type Server struct {
 	Cause string `json:"cause,omitempty"`
 	// Command removes the Cause when it is run on the director's node. Few causes have one.
 	Command string `json:"command,omitempty"`
+	// Spare means that the server is healthy, but a floating address has chosen another.
+	Spare bool `json:"spare,omitempty"`
+	// Ejected means that passive failure detection has seen its new connections fail.
+	Ejected bool `json:"ejected,omitempty"`
+	// Suspect means that it stays in service despite failed probes, because a firewall may drop only those.
+	Suspect bool `json:"suspect,omitempty"`
 	// Weight is the weight in the kernel. The server gets new connections if it is positive.
 	Weight uint32  `json:"weight"`
 	Checks []Check `json:"checks,omitempty"`

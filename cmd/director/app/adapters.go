@@ -118,8 +118,8 @@ func (a vipAdapter) Address(addr netip.Addr) conditions.Address {
 	outcome, _ := a.plans.Outcome(netstate.Key{Addr: addr})
 	address := conditions.Address{
 		Programmed: outcome.Programmed, Failure: report.Failure(outcome.Err), State: outcome.State,
-		Draining: outcome.Draining, Ejected: outcome.Ejected,
-		QuorumLost: outcome.QuorumLost, Overruled: outcome.Overruled, Group: a.Group(addr), Refused: map[netstate.ServiceKey]conditions.Failure{},
+		Draining: outcome.Draining, Decisions: outcome.Decisions,
+		QuorumLost: outcome.QuorumLost, Group: a.Group(addr), Refused: map[netstate.ServiceKey]conditions.Failure{},
 	}
 	for service, err := range outcome.ServiceErrors {
 		address.Refused[service] = report.Failure(err)

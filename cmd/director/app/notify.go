@@ -113,7 +113,7 @@ func (n notified) ActiveServers(vip netip.Addr) (all []notify.ActiveServer) {
 	for service, owner := range desired.Owners {
 		if desired.Policy(service).Floating.Enabled && !seen[owner] {
 			seen[owner] = true
-			server := desired.ActiveServer(owner, outcome.State)
+			server := desired.ActiveServer(owner, outcome.State, outcome.Decisions)
 			all = append(all, notify.ActiveServer{Namespace: owner.Namespace, Name: owner.Name, Address: vip, Server: server})
 		}
 	}

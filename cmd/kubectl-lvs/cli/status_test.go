@@ -21,7 +21,7 @@ func TestSpareNodeDoesNotAppearAsDraining(t *testing.T) {
 	port := cluster.SpecPorts(&vs)[0]
 	port.Servers = []telemetry.Server{
 		{Kind: telemetry.Node, Address: node, State: "Draining"},
-		{Kind: telemetry.RealServer, Address: node, State: "Up", Pod: "node/b", Via: node.Addr()},
+		{Kind: telemetry.RealServer, Address: node, State: "Up", Pod: "node/b", Via: node.Addr(), Spare: true},
 	}
 	state := &cluster.State{VirtualServers: []v1alpha1.VirtualServer{vs}, Directors: make([]v1alpha1.Director, 1)}
 	var out strings.Builder

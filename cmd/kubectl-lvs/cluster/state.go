@@ -247,11 +247,12 @@ func FromStatus(vs *v1alpha1.VirtualServer, target *telemetry.Port) (port teleme
 		}
 		server := telemetry.Server{
 			Kind: telemetry.RealServer, Address: netip.AddrPortFrom(addr, uint16(status.Port)), Pod: status.Pod,
-			State: string(status.State), Reason: status.Reason,
+			State: string(status.State), Reason: status.Reason, Ejected: status.Ejected,
 		}
 		// The status has a spare's configured weight, and not its weight in the kernel.
-		chosen := vs.Spec.Floating == nil || status.Address == address.ActiveServer
-		if status.State == v1alpha1.ObservedUp && chosen {
+		isUp := status.State == v1alpha1.ObservedUp
+		server.Spare = isUp && vs.Spec.Floating != nil && status.Address != address.ActiveServer
+		if isUp && !server.Spare {
 			server.Weight = uint32(status.Weight)
 		}
 		port.Servers = append(port.Servers, server)
@@ -266,9 +267,4 @@ func SelectedNode(server *telemetry.Server) string {
 	}
 	_, name, _ := strings.Cut(server.Pod, "/")
 	return name
-}
-
-// IsSpare reports whether a server has weight 0 only because a floating address has chosen another.
-func IsSpare(vs *v1alpha1.VirtualServer, server *telemetry.Server) bool {
-	return vs.Spec.Floating != nil && server.State == string(v1alpha1.ObservedUp) && server.Weight == 0
 }

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director/evidence/vipcheck"
 	"github.com/lvs-operator/lvs-operator/internal/l2/vipprobe"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -62,15 +61,14 @@ func TestFirewallIsEvaluatedForSendersOfTheFamily(t *testing.T) {
 }
 
 func TestEjectedHostsAreProbedLast(t *testing.T) {
-	ejected := conditions.EjectedReason("no answer")
 	got := serversToProbe([]telemetry.Server{
-		{Method: "DR", Reason: ejected},
-		{Method: "NAT", Reason: ejected},
-		{Method: "DR", Reason: ejected, Pod: "web-1"},
+		{Method: "DR", Ejected: true},
+		{Method: "NAT", Ejected: true},
+		{Method: "DR", Ejected: true, Pod: "web-1"},
 		{Method: "DR", Reason: "drained"},
 		{Method: "DR", Weight: 1},
 	})
-	if len(got) != 2 || got[0].Weight != 1 || got[1].Reason != ejected {
+	if len(got) != 2 || got[0].Weight != 1 || !got[1].Ejected {
 		t.Errorf("got %+v, want the server in service and the ejected host with direct routing", got)
 	}
 }
