@@ -35,10 +35,12 @@ func (e *evidence) servers() finding {
 	switch sorry := e.inService(telemetry.SorryServer); {
 	case len(sorry) > 0, !e.isLive && ready.Reason == v1alpha1.ReasonQuorumLost && up == 0:
 		return failure(v1alpha1.ReasonQuorumLost, "too few real servers are up, so only the sorry server gets connections").with(details...)
+	case slices.ContainsFunc(all, func(s telemetry.Server) bool { return s.Suspect }):
+		return found(OK, "%d of %d real servers get connections although their probes fail, which a firewall may cause", up, len(all)).with(details...)
 	case up > 0 && e.port.QuorumLost:
 		return found(OK, "%d of %d real servers get connections, which is below the quorum", up, len(all)).with(details...)
 	case up == 1 && e.vs.Spec.Floating != nil:
-		return floating(e.vs, e.inService(telemetry.RealServer)[0], all).with(details...)
+		return floating(e.inService(telemetry.RealServer)[0], all).with(details...)
 	case up > 0:
 		return found(OK, "%d of %d real servers get connections", up, len(all)).with(details...)
 	case !e.isLive && ready.Status == metav1.ConditionTrue:
@@ -51,10 +53,10 @@ func (e *evidence) servers() finding {
 }
 
 // floating names the chosen server, because "1 of 2" would suggest a fault.
-func floating(vs *v1alpha1.VirtualServer, chosen telemetry.Server, all []telemetry.Server) finding {
+func floating(chosen telemetry.Server, all []telemetry.Server) finding {
 	var spares []string
 	for i := range all {
-		if cluster.IsSpare(vs, &all[i]) {
+		if all[i].Spare {
 			spares = append(spares, nameOf(&all[i])+" is a spare, and was not tested")
 		}
 	}
@@ -252,7 +254,7 @@ func (e *evidence) drain(server *telemetry.Server, f finding, text string) findi
 // hasOnlyDestination reports whether a drain would leave the port without a server.
 func (e *evidence) hasOnlyDestination() bool {
 	destinations := slices.DeleteFunc(slices.Clone(e.port.Servers), func(s telemetry.Server) bool { return s.Weight == 0 || s.Via.IsValid() })
-	hasSpare := slices.ContainsFunc(e.port.Servers, func(s telemetry.Server) bool { return cluster.IsSpare(e.vs, &s) })
+	hasSpare := slices.ContainsFunc(e.port.Servers, func(s telemetry.Server) bool { return s.Spare })
 	return len(destinations) <= 1 && !hasSpare
 }
 

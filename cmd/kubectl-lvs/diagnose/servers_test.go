@@ -64,7 +64,7 @@ func TestFloatingAddressNamesItsServerAndSpares(t *testing.T) {
 	w := newWorld()
 	w.vs.Spec.Floating = &v1alpha1.Floating{}
 	e := evidence{vs: w.vs, port: *w.ports["a"], isLive: true}
-	e.port.Servers = append(e.port.Servers, telemetry.Server{Kind: telemetry.RealServer, Address: netip.MustParseAddrPort("192.0.2.8:80"), State: "Up"})
+	e.port.Servers = append(e.port.Servers, telemetry.Server{Kind: telemetry.RealServer, Address: netip.MustParseAddrPort("192.0.2.8:80"), State: "Up", Spare: true})
 	want := []string{"192.0.2.9 gets all new connections", "192.0.2.8 is a spare, and was not tested"}
 	if diff := cmp.Diff(want, e.servers().observed); diff != "" {
 		t.Errorf("observed (-want +got):\n%s", diff)
@@ -99,7 +99,7 @@ func TestEjectionHidesNoFaultOfTheVIP(t *testing.T) {
 		return []change{func(s *site) {
 			host := netip.MustParseAddrPort("192.0.2.8:80")
 			s.ports["a"].Servers = append(s.ports["a"].Servers, telemetry.Server{
-				Kind: telemetry.RealServer, Address: host, Method: "DR", State: "Down", Reason: conditions.EjectedReason("no answer"),
+				Kind: telemetry.RealServer, Address: host, Method: "DR", State: "Down", Reason: conditions.EjectedReason("no answer"), Ejected: true,
 			})
 			s.probes["a"].Servers = append(s.probes["a"].Servers, telemetry.ServerProbe{Address: host, MAC: "mac-8", VIP: vip, Direct: direct})
 		}}
