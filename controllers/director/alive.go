@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -52,7 +51,7 @@ type LeaseHolder struct {
 	Since time.Time
 }
 
-// Alive maintains the Alive condition of all Directors in the pool while the local director holds
+// Alive maintains the Alive condition and display.state of all Directors in the pool while the local director holds
 // the Lease of group 0. It writes each condition once per term, and then on changes.
 //
 // A director that loses power cannot correct its own status, and keeps showing itself as active. A second writer of
@@ -67,8 +66,21 @@ type Alive struct {
 
 	// written holds the conditions that were written in the current epoch. The cache may lack them,
 	// or the previous holder's: after an outage, its watch takes 30 s or more to resume.
-	written map[string]metav1.Condition
+	written map[string]liveness
 	epoch   int64
+}
+
+// liveness is the part of a Director's status that Alive writes, without times.
+type liveness struct{ reason, message, state string }
+
+func livenessOf(status *v1alpha1.DirectorStatus) (l liveness) {
+	if c := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionAlive); c != nil {
+		l.reason, l.message = c.Reason, c.Message
+	}
+	if status.Display != nil {
+		l.state = status.Display.State
+	}
+	return l
 }
 
 // SetupWithManager starts the controller with the manager.
@@ -93,7 +105,7 @@ func (a *Alive) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.R
 	// Another director may have written the conditions between two terms, and the cache may not show that yet. Each new
 	// term therefore writes them all, or a director could remain marked as dead by its predecessor.
 	if epoch != a.epoch || a.written == nil {
-		a.written, a.epoch = map[string]metav1.Condition{}, epoch
+		a.written, a.epoch = map[string]liveness{}, epoch
 	}
 	holders := a.Director.Holders()
 	cluster, err := listCluster(ctx, a.Client)
@@ -185,12 +197,12 @@ func (v clusterState) notAlive(director *v1alpha1.Director, superseded, silent b
 }
 
 func (a *Alive) write(ctx context.Context, director *v1alpha1.Director, reason, message string) error {
-	desired := conditions.Alive(director, reason, message, a.Now())
-	have := meta.FindStatusCondition(director.Status.Conditions, desired.Type)
-	if previous, known := a.written[director.Name]; known && have != nil && sameCondition(previous, desired) && sameCondition(*have, desired) {
+	alive := conditions.Alive(director, reason, message, a.Now())
+	desired := liveness{alive.Reason, alive.Message, conditions.DirectorState(&director.Status, reason == "")}
+	if a.written[director.Name] == desired && livenessOf(&director.Status) == desired {
 		return nil
 	}
-	apply, err := conditions.AliveApply(director, desired)
+	apply, err := conditions.AliveApply(director, alive, desired.state)
 	if err != nil {
 		return err
 	}
@@ -201,9 +213,4 @@ func (a *Alive) write(ctx context.Context, director *v1alpha1.Director, reason, 
 	}
 	a.written[director.Name] = desired
 	return nil
-}
-
-// sameCondition compares two conditions of one type, ignoring their times.
-func sameCondition(a, b metav1.Condition) bool {
-	return a.Status == b.Status && a.Reason == b.Reason && a.Message == b.Message
 }

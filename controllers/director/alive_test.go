@@ -87,6 +87,9 @@ func TestDirectorDeadInGossipIsSilent(t *testing.T) {
 			if have := meta.FindStatusCondition(director.Status.Conditions, v1alpha1.ConditionAlive); have == nil || have.Reason != tc.want {
 				t.Errorf("condition = %+v, want reason %s", have, tc.want)
 			}
+			if state := livenessOf(&director.Status).state; state == "" || (state == "Down") == (tc.want == v1alpha1.ReasonAlive) {
+				t.Errorf("the state is %q with the reason %s", state, tc.want)
+			}
 		})
 	}
 }
@@ -232,7 +235,7 @@ func TestNewTermRewritesAliveDespiteStaleCache(t *testing.T) {
 	cache := v1alpha1.DirectorList{Items: []v1alpha1.Director{*makeDirector("lb-0", "one", "Ready"), *own.DeepCopy()}}
 	a := &Alive{Client: &staleListClient{c, cache}, Node: "lb-1", Director: fakeElection(7), Now: now}
 	for _, term := range []int64{7, 9} {
-		apply, err := conditions.AliveApply(own, conditions.Alive(own, v1alpha1.ReasonSuperseded, "written by lb-2", now()))
+		apply, err := conditions.AliveApply(own, conditions.Alive(own, v1alpha1.ReasonSuperseded, "written by lb-2", now()), "Down")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -41,8 +41,8 @@ func TestFailedRequests(t *testing.T) {
 			return once(t, &Reporter{Client: api, Live: api, Node: "lb-2", Director: &fakeStatus{}, Now: func() time.Time { return noon }})
 		},
 		"mark directors": func(t *testing.T, run *faulttest.Run) func() error {
-			api := newClient(t, makeDirector("lb-1", "one", "Ready"), makeDirector("lb-2", "one", "Ready"),
-				makeNode("lb-2", nil), makePod("lb-2", corev1.ConditionFalse))
+			// The fake client replaces all conditions, so these Directors have none that could affect their state.
+			api := newClient(t, makeDirector("lb-1", "one"), makeDirector("lb-2", "one"), makeNode("lb-2", nil), makePod("lb-2", corev1.ConditionFalse))
 			return once(t, &Alive{
 				Client: run.Wrap(api, &v1alpha1.DirectorList{}), Node: "lb-1", Director: fakeElection(7), Now: func() time.Time { return noon },
 			})

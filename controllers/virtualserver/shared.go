@@ -41,6 +41,14 @@ func (s *Shared) ServiceOf(name types.NamespacedName) string {
 	return s.cluster.Servers.ServiceOf(name)
 }
 
+// FilteredNodes returns conditions.Address.FilteredNodes for a VIP.
+func (s *Shared) FilteredNodes(vip netip.Addr) map[netstate.ServiceKey]telemetry.Filter {
+	if stored, planned := s.plans.get(netstate.Key{Addr: vip}); planned {
+		return stored.filtered
+	}
+	return nil
+}
+
 // IsNode reports whether an address belongs to a node.
 func (s *Shared) IsNode(addr netip.Addr) bool { return s.cluster.Nodes.HasAddress(addr) }
 

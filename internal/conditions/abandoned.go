@@ -52,6 +52,7 @@ func Abandoned(vs *v1alpha1.VirtualServer, now time.Time) (desired v1alpha1.Virt
 	}
 	if desired.Display != nil {
 		desired.Display.Directors = ""
+		desired.Display.Health = Health(desired.Conditions).Word()
 		if desired.RealServerCounts != nil {
 			desired.Display.RealServers = fmt.Sprintf("0/%d", desired.RealServerCounts.Total)
 		}

@@ -19,7 +19,7 @@ const (
 	// ReporterManager is the field manager of a VirtualServer's status, except for addresses that
 	// another director announces. The active director of the first address's group uses it.
 	ReporterManager = "lvs-director/reporter"
-	// AliveManager is the field manager of the Alive condition of all Directors.
+	// AliveManager is the field manager of the Alive condition and of display.state of all Directors.
 	AliveManager = "lvs-director/alive"
 	// DirectorManager is the field manager that a director uses for its own status.
 	DirectorManager = "lvs-director"
@@ -101,9 +101,13 @@ func DirectorApply(director *v1alpha1.Director, desired v1alpha1.DirectorStatus)
 }
 
 // DirectorDiffers reports whether DirectorApply would change the object. It ignores the Alive
-// condition, which another director writes.
+// condition and display.state, which another director writes.
 func DirectorDiffers(cached *v1alpha1.Director, desired v1alpha1.DirectorStatus) bool {
 	have := cached.Status
+	if have.Display != nil {
+		have.Display = have.Display.DeepCopy()
+		have.Display.State = ""
+	}
 	have.Conditions = slices.DeleteFunc(slices.Clone(have.Conditions), func(c metav1.Condition) bool { return c.Type == v1alpha1.ConditionAlive })
 	have.Conditions, desired.Conditions = byType(have.Conditions), byType(desired.Conditions)
 	return !equality.Semantic.DeepEqual(have, desired)
@@ -118,11 +122,12 @@ func Alive(director *v1alpha1.Director, reason, message string, now time.Time) m
 	return set.set(v1alpha1.ConditionAlive, metav1.ConditionFalse, reason, message)
 }
 
-// AliveApply returns the status apply configuration for the Alive condition alone.
-func AliveApply(director *v1alpha1.Director, alive metav1.Condition) (*unstructured.Unstructured, error) {
-	return applyOf("Director", director.ObjectMeta, &struct {
-		Conditions []metav1.Condition `json:"conditions"`
-	}{[]metav1.Condition{alive}})
+// AliveApply returns the status apply configuration for the Alive condition and display.state. They share a field
+// manager, so a writer that does not know the state removes it, instead of leaving it stale.
+func AliveApply(director *v1alpha1.Director, alive metav1.Condition, state string) (*unstructured.Unstructured, error) {
+	return applyOf("Director", director.ObjectMeta, &v1alpha1.DirectorStatus{
+		Conditions: []metav1.Condition{alive}, Display: &v1alpha1.DirectorDisplay{State: state},
+	})
 }
 
 // applyOf returns an object with only its identity and status, since server-side apply takes

@@ -31,12 +31,20 @@ func Ports(address Address, report func(health.Probe) health.Report) []telemetry
 			described[key] = server.Kind != telemetry.Node
 		}
 	}
+	summaries, caps := map[netstate.ServiceKey]*serviceSummary{}, budget.CapsIn(address.State)
+	for service := range address.Desired.Owners {
+		summaries[service] = newServiceSummary(in, address, service)
+		summaries[service].capped = caps[service] > 0
+	}
 	for _, key := range destinationsOf(expanded.Desired) {
-		if !described[key] {
-			servers[key.Service] = append(servers[key.Service], plannedServer(in, expanded, key))
+		if t := summaries[key.Service]; t != nil {
+			found := inspect(in, expanded, key, plan.Server{})
+			t.count(key.Addr, found)
+			if !described[key] {
+				servers[key.Service] = append(servers[key.Service], plannedServer(expanded, key, found, t))
+			}
 		}
 	}
-	caps := budget.CapsIn(address.State)
 	ports := make([]telemetry.Port, 0, len(address.Desired.Owners))
 	for key, owner := range address.Desired.Owners {
 		_, lost := address.QuorumLost[key]
@@ -47,7 +55,7 @@ func Ports(address Address, report func(health.Probe) health.Report) []telemetry
 			Target: telemetry.TargetOf(key), Owner: telemetry.Owner{Namespace: owner.Namespace, VirtualServer: owner.Name},
 			Scheduler: address.State.Services[key].Scheduler, Marked: key.Marked, Proxied: address.Desired.Policy(key).Proxied,
 			Ranges: rangesOf(address.Desired, key), QuorumLost: lost, Servers: servers[key], NoEndpoints: address.Desired.Policy(key).NoEndpoints,
-			Capped: caps[key] > 0,
+			Capped: summaries[key].capped, Health: portHealth(address, summaries[key]),
 		})
 	}
 	slices.SortFunc(ports, func(a, b telemetry.Port) int { return a.Compare(b.Target) })
@@ -88,10 +96,9 @@ func unplannedServer(desired plan.Desired, key netstate.DestinationKey, destinat
 }
 
 // plannedServer describes a real server. The address must be a result of expandPods.
-func plannedServer(in Outcome, address Address, key netstate.DestinationKey) telemetry.Server {
-	found := inspect(in, address, key, plan.Server{})
+func plannedServer(address Address, key netstate.DestinationKey, found destinationState, t *serviceSummary) telemetry.Server {
 	state := serverState{draining: address.Draining[key]}
-	state.add(found, newServiceSummary(in, address, key.Service))
+	state.add(found, t)
 	observed := state.observe()
 	server := telemetry.Server{
 		Kind: telemetry.RealServer, Address: netip.AddrPortFrom(key.Addr, key.Port), Pod: found.server.Pod,
@@ -121,7 +128,7 @@ func plannedServer(in Outcome, address Address, key netstate.DestinationKey) tel
 		if slices.ContainsFunc(server.Checks, func(c telemetry.Check) bool { return c.Name == check.Name }) {
 			check.Name += fmt.Sprintf(" (%d, %s)", check.Probe.Target.Port, check.Probe.Target.Type)
 		}
-		if report := in.Report(check.Probe); !report.LastAttempt.IsZero() {
+		if report := t.report(check.Probe); !report.LastAttempt.IsZero() {
 			server.Checks = append(server.Checks, telemetry.Check{
 				Name: check.Name, Error: report.LastError, Seconds: report.LastDuration.Seconds(), Failures: report.Failures,
 			})

@@ -38,6 +38,8 @@ type serviceSummary struct {
 	suspects, overruled int
 	// broken is the first destinationState.broken.
 	broken Failure
+	// capped means that the service refuses some new connections, because the connection table is full.
+	capped bool
 	// downPods has the destinationState.podChecks of each server that is down.
 	downPods [][]plan.Check
 	report   func(health.Probe) health.Report

@@ -70,6 +70,11 @@ func newSurvey(in Outcome) survey {
 	}
 	for _, vip := range addressesOf(in.VirtualServer) {
 		address := expandPods(in, in.Addresses[vip])
+		for service, limit := range budget.CapsIn(address.State) {
+			if t := s.services[service]; t != nil {
+				t.capped = limit > 0
+			}
+		}
 		for _, key := range destinationsOf(address.Desired) {
 			if t := s.services[key.Service]; t != nil {
 				id := s.serverOf(key)

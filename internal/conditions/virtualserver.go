@@ -39,6 +39,9 @@ type Outcome struct {
 	UsesBGP bool
 	// SloppyBlocked are the protocols for which netstate.State.BlocksSloppyMode is true for some VIP of the pool.
 	SloppyBlocked []netstate.Protocol
+
+	// only replaces the services of the VirtualServer, if it is set.
+	only []netstate.ServiceKey
 }
 
 // Address is the reconcile result of one VIP.
@@ -86,6 +89,21 @@ func VirtualServer(in Outcome) v1alpha1.VirtualServerStatus {
 	vs := in.VirtualServer
 	survey := newSurvey(in)
 	servers, counts := listServers(in, survey)
+	status := v1alpha1.VirtualServerStatus{
+		Conditions:         conditionsOf(in, survey, counts),
+		ObservedGeneration: vs.Generation,
+		Addresses:          addressStatuses(in),
+		RealServerCounts:   &counts,
+		RealServers:        worstServers(in, servers),
+		ForwardingMethods:  methodsOf(in),
+	}
+	status.Display = display(in, counts)
+	status.Display.Health = Health(status.Conditions).Word()
+	return status
+}
+
+func conditionsOf(in Outcome, survey survey, counts v1alpha1.RealServerCounts) []metav1.Condition {
+	vs := in.VirtualServer
 	set := &conditionSet{previous: vs.Status.Conditions, generation: vs.Generation, now: in.Now}
 	accepted := set.accepted(in)
 	programmed := set.programmed(in, accepted)
@@ -98,7 +116,7 @@ func VirtualServer(in Outcome) v1alpha1.VirtualServerStatus {
 	if overruled := survey.overruled(); overruled != "" && ready.status == metav1.ConditionTrue {
 		ready.reason, ready.message = v1alpha1.ReasonChecksOverruled, overruled
 	}
-	if dropped := cmp.Or(in.dropped(), survey.broken(), in.capped()); dropped.isSet() && ready.status == metav1.ConditionTrue {
+	if dropped := cmp.Or(in.dropped(), survey.broken(), survey.capped()); dropped.isSet() && ready.status == metav1.ConditionTrue {
 		ready = notReady(dropped.Reason, dropped.Message)
 	}
 	ready = survey.withTunnels(in.withFilters(ready), vs)
@@ -109,16 +127,7 @@ func VirtualServer(in Outcome) v1alpha1.VirtualServerStatus {
 	}
 	set.egressReady(in, accepted, programmed)
 	set.handshakesComplete(in)
-	status := v1alpha1.VirtualServerStatus{
-		Conditions:         set.conditions,
-		ObservedGeneration: vs.Generation,
-		Addresses:          addressStatuses(in),
-		RealServerCounts:   &counts,
-		RealServers:        worstServers(in, servers),
-		ForwardingMethods:  methodsOf(in),
-	}
-	status.Display = display(in, counts)
-	return status
+	return set.conditions
 }
 
 // proxied reports whether the cluster's service proxy handles the connections. Directors then have
@@ -247,6 +256,9 @@ func (s *conditionSet) ready(accepted, programmed metav1.Condition, ready readin
 
 // servicesOf returns the services of the VirtualServer, sorted.
 func servicesOf(in Outcome) []netstate.ServiceKey {
+	if in.only != nil {
+		return in.only
+	}
 	var services []netstate.ServiceKey
 	for _, addr := range addressesOf(in.VirtualServer) {
 		for key, owner := range in.Addresses[addr].Desired.Owners {

@@ -128,7 +128,7 @@ func TestHealthyVirtualServerStatus(t *testing.T) {
 			{Address: "192.168.11.135", Weight: 1, State: "Up", Since: at(noon.Add(-time.Hour))},
 			{Address: "192.168.11.138", Weight: 2, State: "Up", Since: at(noon.Add(-time.Hour))},
 		},
-		Display: &v1alpha1.VirtualServerDisplay{Addresses: "192.168.11.200", Ports: "80/TCP", Methods: "DR", RealServers: "2/2", Directors: "node-a"},
+		Display: &v1alpha1.VirtualServerDisplay{Addresses: "192.168.11.200", Ports: "80/TCP", Methods: "DR", RealServers: "2/2", Directors: "node-a", Health: "Healthy"},
 
 		ForwardingMethods: []string{"DR"},
 	}

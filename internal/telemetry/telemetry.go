@@ -93,6 +93,8 @@ type Port struct {
 	// Announced means that this director announces the VIP.
 	Announced  bool `json:"announced,omitempty"`
 	QuorumLost bool `json:"quorumLost,omitempty"`
+	// Health is zero on an agent. Only a director that announces the VIP sees failing handshakes.
+	Health Health `json:"health,omitzero"`
 	// Capped means that the port refuses some new connections, because the connection table is full.
 	Capped bool `json:"capped,omitempty"`
 	// Traffic is nil if the kernel has no such IPVS service.

@@ -58,7 +58,7 @@ func (s *suite) nameImages(t *testing.T, node string) {
 func TestTutorialQuickStart(t *testing.T) {
 	s := newTutorialLab(t, 3)
 	r := s.newReader(t, "quickstart.md")
-	r.varying = regexp.MustCompile(`director\d|[01]/1`)
+	r.varying = regexp.MustCompile(`director\d|Active|Standby|[01]/1`)
 	r.followUntil(t, "## 4.")
 	const announcer = "kubectl get virtualservers -o jsonpath={..display.directors}"
 	active := r.run(t, announcer, "")

@@ -44,6 +44,20 @@ groups:
     annotations:
       summary: 'No real server gets connections for port {{ $labels.port }} of {{ $labels.namespace }}/{{ $labels.virtualserver }}.'
       runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsnorealservers
+  # It omits the failures that have an alert of their own. The count stands in for ports without series.
+  - alert: LVSPortFailing
+    expr: >-
+      max by (namespace, virtualserver, vip, port, protocol) (lvs_virtualserver_failing{reason!~"QuorumLost|ConnectionTableFull"}
+      unless on (vip, port, protocol) (lvs_virtualserver_ready_servers == 0 or lvs_virtualserver_quorum_lost == 1))
+      or max by (instance) (lvs_director_failing_ports{reason!~"QuorumLost|ConnectionTableFull"}
+      > on (instance, reason) (count by (instance, reason) (lvs_virtualserver_failing) or on (instance, reason) 0 * lvs_director_failing_ports))
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: >-
+        Clients cannot use {{ if $labels.port }}port {{ $labels.port }} of {{ $labels.namespace }}/{{ $labels.virtualserver }}{{ else }}a port
+        that {{ $labels.instance }} announces{{ end }}.
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/runbooks.md#lvsportfailing
   - alert: LVSQuorumLost
     expr: max by (namespace, virtualserver, vip, port, protocol) (lvs_virtualserver_quorum_lost == 1 and lvs_virtualserver_ready_servers > 0)
     for: 1m

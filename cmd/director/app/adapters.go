@@ -133,6 +133,9 @@ func (a vipAdapter) Address(addr netip.Addr) conditions.Address {
 			Message: fmt.Sprintf("%s on node %s drops client traffic; %s", why.Chain, a.options.node, why.Advice),
 		}
 	}
+	if planner := a.planner.Load(); planner != nil {
+		address.FilteredNodes = planner.Shared.FilteredNodes(addr)
+	}
 	a.nat.Annotate(addr, &address)
 	address.Handshakes = a.director.Ports.Failing(addr)
 	location := a.director.Locate(addr)

@@ -42,6 +42,8 @@ var (
 	portServers = describe("lvs_virtualserver_ready_servers", "Real servers that get new connections. Only the active director reports them.")
 	portQuorum  = describe("lvs_virtualserver_quorum_lost",
 		"1 while the healthy weight is below the quorum. Only the active director reports it.")
+	portFailing = describe("lvs_virtualserver_failing",
+		"1 while the port's health is Failing, and otherwise absent. Only the active director reports it.", "reason")
 
 	serverConnections = describeServer("lvs_server_connections_total", "Connections forwarded to the real server.")
 	serverPackets     = describeServer("lvs_server_received_packets_total", "Packets forwarded to the real server.")
@@ -60,6 +62,8 @@ var (
 
 	entries = prometheus.NewDesc("lvs_director_ipvs_entries",
 		"IPVS entries of the VIPs' ports: connections in any state, and templates.", nil, nil)
+	failingPorts = prometheus.NewDesc("lvs_director_failing_ports",
+		"Announced ports whose health is Failing. It is absent without any, and does not depend on the series limit.", []string{"reason"}, nil)
 	buckets = prometheus.NewDesc("lvs_director_ipvs_buckets", "The largest size of the IPVS hash table.", nil, nil)
 
 	omittedPorts = prometheus.NewDesc("lvs_metrics_omitted_ports",
@@ -131,6 +135,7 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	if c.MaxSeries > 0 {
 		omitted += c.collectPorts(out, ports)
 	}
+	countFailing(out, ports)
 	if c.Buckets != nil && len(ports) > 0 {
 		series{out: out}.gauge(entries, float64(telemetry.Entries(ports)))
 		if size, err := c.Buckets(ctx); err == nil {
@@ -150,11 +155,16 @@ func (c *Collector) collectPorts(out chan<- prometheus.Metric, ports []telemetry
 	if !agent {
 		budget -= len(ports) * seriesPerPort
 	}
+	// An alert depends on these series, so they precede those of all servers.
+	for i := range ports {
+		if port := &ports[i]; isFailing(port) && budget > 0 {
+			budget--
+			seriesOf(out, port).with(port.Health.Reason).gauge(portFailing, 1)
+		}
+	}
 	for i := range ports {
 		port := &ports[i]
-		to := series{out: out, labels: []string{
-			port.Namespace, port.VirtualServer, port.Service, port.VIP.String(), strconv.Itoa(int(port.Port)), port.Protocol,
-		}}
+		to := seriesOf(out, port)
 		to.port(port)
 		if t := port.Traffic; t != nil && t.Cached != nil && budget > 0 {
 			budget--
@@ -174,6 +184,29 @@ func (c *Collector) collectPorts(out chan<- prometheus.Metric, ports []telemetry
 		to.servers(port, agent)
 	}
 	return omitted
+}
+
+func seriesOf(out chan<- prometheus.Metric, port *telemetry.Port) series {
+	return series{out: out, labels: []string{
+		port.Namespace, port.VirtualServer, port.Service, port.VIP.String(), strconv.Itoa(int(port.Port)), port.Protocol,
+	}}
+}
+
+func isFailing(port *telemetry.Port) bool {
+	return port.Announced && port.Health.Status == telemetry.Failing
+}
+
+// countFailing sends series that name no workload, so that the alert also works with a MaxSeries of 0.
+func countFailing(out chan<- prometheus.Metric, ports []telemetry.Port) {
+	counts := map[string]float64{}
+	for i := range ports {
+		if isFailing(&ports[i]) {
+			counts[ports[i].Health.Reason]++
+		}
+	}
+	for reason, count := range counts {
+		series{out: out, labels: []string{reason}}.gauge(failingPorts, count)
+	}
 }
 
 // read returns the ports whose totals fit into MaxSeries with their traffic, and the number of all ports. The totals

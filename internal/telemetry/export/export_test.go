@@ -26,6 +26,7 @@ const enoughSeries = 20000
 type source struct {
 	ports, servers int
 	announced      bool
+	health         telemetry.Health
 	sent           *telemetry.Volume
 	err            error
 
@@ -51,7 +52,7 @@ func (s *source) Ports(only netip.Addr) (ports []telemetry.Port) {
 			continue
 		}
 		s.described++
-		port := telemetry.Port{Target: telemetry.Target{VIP: vip, Port: 80, Protocol: "TCP"}, Announced: s.announced}
+		port := telemetry.Port{Target: telemetry.Target{VIP: vip, Port: 80, Protocol: "TCP"}, Announced: s.announced, Health: s.health}
 		for j := range s.servers {
 			address := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(j)}), 80)
 			port.Servers = append(port.Servers,
@@ -136,6 +137,25 @@ func TestNoSeriesNamesAWorkloadWithoutALimit(t *testing.T) {
 	got, _ = gather(t, &Collector{Source: from, Log: log})
 	if diff := cmp.Diff(map[string]float64{"lvs_metrics_omitted_ports": 0, "lvs_metrics_read_failed": 0}, got); diff != "" {
 		t.Errorf("agent (-want +got):\n%s", diff)
+	}
+}
+
+func TestOnlyFailingPortsAreCounted(t *testing.T) {
+	closed := telemetry.Health{Status: telemetry.Failing, Reason: "TargetPortClosed"}
+	for name, tc := range map[string]struct {
+		from           source
+		limit          int
+		named, counted float64
+	}{
+		"failing":              {source{ports: 2, announced: true, health: closed}, enoughSeries, 2, 2},
+		"without named series": {source{ports: 2, announced: true, health: closed}, 0, 0, 2},
+		"before the servers":   {source{ports: 2, servers: 9, announced: true, health: closed}, 2 * (seriesPerPort + 1), 2, 2},
+		"on a standby":         {source{ports: 2, health: closed}, enoughSeries, 0, 0},
+		"a scan":               {source{ports: 2, announced: true, health: telemetry.Health{Status: telemetry.HealthUnknown}}, enoughSeries, 0, 0},
+	} {
+		if got, _ := scrape(t, &tc.from, tc.limit); got["lvs_virtualserver_failing"] != tc.named || got["lvs_director_failing_ports"] != tc.counted {
+			t.Errorf("%s: got %v, want %v named and %v counted ports", name, got, tc.named, tc.counted)
+		}
 	}
 }
 

@@ -47,11 +47,18 @@ faults:
     'lvs_director_lease_renewed_timestamp_seconds{instance="a",pool="default",group="0"}': '0x20'
   LVSSplitBrain:
     'lvs_director_active{instance="b",pool="default",group="0"}': '1x20'
+  LVSPortFailing:
+    'lvs_virtualserver_failing{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP",reason="TargetPortClosed"}': '1x20'
+    'lvs_director_failing_ports{instance="a",reason="TargetPortClosed"}': '1x20'
   LVSNoRealServers:
+    'lvs_virtualserver_failing{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP",reason="AllRealServersDown"}': '1x20'
+    'lvs_director_failing_ports{instance="a",reason="AllRealServersDown"}': '1x20'
     'lvs_virtualserver_ready_servers{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP"}': '0x20'
     'lvs_virtualserver_quorum_lost{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP"}': '1x20'
     'lvs_server_state{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP",server="192.0.2.9:80",state="Down"}': '1x20'
   LVSQuorumLost:
+    'lvs_virtualserver_failing{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP",reason="QuorumLost"}': '1x20'
+    'lvs_director_failing_ports{instance="a",reason="QuorumLost"}': '1x20'
     'lvs_virtualserver_ready_servers{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP"}': '1x20'
     'lvs_virtualserver_quorum_lost{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP"}': '1x20'
     'lvs_server_state{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP",server="192.0.2.9:80",state="Down"}': '1x20'
@@ -98,6 +105,10 @@ faults:
     'lvs_metrics_omitted_ports{instance="a"}': '3x20'
 # Each case also replaces or adds series. It must fire exactly one instance of the alert in "fires", or none.
 cases:
+  a failing port without series of its own:
+    fires: LVSPortFailing
+    series:
+      'lvs_director_failing_ports{instance="a",reason="TargetPortClosed"}': '1x20'
   a connection table without a budget:
     series:
       'lvs_director_ipvs_max_entries{instance="a"}': '0x20'
