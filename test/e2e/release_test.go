@@ -69,7 +69,7 @@ func TestRelease(t *testing.T) {
 	s.mustCreate(t, service)
 	s.awaitVIP(t, s.awaitAddress(t, service))
 	sh("kubectl lvs why svc/shop", "No fault was found")
-	sh("kubectl lvs status", version, director1+" (Active):", worker)
+	sh("kubectl lvs status --all", version, director1+" (Active):", worker)
 	sh("kubectl lvs bug-report -f $$.tar.gz; tar xOf $$.tar.gz | grep -c 'msg=Starting version="+version+"'", "\n4\n")
 
 	sh(`kubectl apply -f - <<<$'---\n{apiVersion: lvs-operator.io/v1alpha1, kind: VirtualServer, metadata: {name: host}, ` +

@@ -27,7 +27,7 @@ func (s site) showsStatus(t *testing.T) {
 	awaitLVS(t, "why vs/web", 0) // Its probes must not count as active connections.
 	s.Hold(t, rigtest.HTTP(webVIP), 6)
 	s.Hold(t, shopAddress, 6)
-	awaitLVS(t, "status", 0,
+	awaitLVS(t, "status --all", 0,
 		`director\d +default +Active +192.168.11.2\d +v[\d.]+\+dev`, `director\d \(Active\):`, `director\d \(Standby\):`,
 		webVIP+`:80/TCP +default/web +director\d +wrr +6 `, `-> `+rigtest.RS2IP+`:80 +- +- +DR +2 +[3-5] +\d+ +Up`,
 		`-> 10.244.21.2:80 +shop-a +director1 +Node +1 +[2-4] `, `-> 10.244.31.2:80 +shop-b +worker1 +Node +1 +[2-4] `)
@@ -102,7 +102,7 @@ func (s site) namesMissingPermissions(t *testing.T) {
 
 	bind(metav1.NamespaceDefault, view)
 	awaitLVS(t, why, 2, "2 of 2 real servers", "Unknown whether", "permission to list directors", "pods/portforward")
-	wantLVS(t, "status --as alex", 0, "From the VirtualServers' status", rigtest.RS1IP+" .* Up")
+	wantLVS(t, "status --all --as alex", 0, "From the VirtualServers' status", rigtest.RS1IP+" .* Up")
 	wantLVS(t, "drain --as alex "+rigtest.RS1IP, 2, `cannot patch resource "virtualservers"`)
 	bind(metav1.NamespaceDefault, rbacv1.RoleRef{Kind: "ClusterRole", Name: "lvs-operator-edit"})
 	awaitLVS(t, "enable --as alex "+rigtest.RS1IP, 0)
@@ -143,7 +143,7 @@ func (s site) namesUnresponsiveDirector(t *testing.T) {
 	active, standby := s.roles(t)
 	resume := standby.Director.Pause(t)
 	named := "the director on " + standby.Name + " did not respond within 4s"
-	awaitLVS(t, "status", 0, named, active.Name+` \(Active\):`)
+	awaitLVS(t, "status --all", 0, named, active.Name+` \(Active\):`)
 	awaitLVS(t, "why vs/web", 0, named)
 	resume()
 	s.AwaitCandidates(t)

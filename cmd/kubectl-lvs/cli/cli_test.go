@@ -54,7 +54,7 @@ func TestRun(t *testing.T) {
 		{"why vs/web", 1, "\uFFFD[2J\uFFFDIt answers."},
 		{"why 192.0.2.1 -o json", 1, `"cause": "Invalid"`},
 		{"why 192.0.2.2", 2, "you lack the permission to list virtualservers.lvs-operator.io in all namespaces"},
-		{"status", 0, "NotReady: Invalid"},
+		{"status", 0, "Failing: Invalid"},
 		{"status vs/other", 2, "no VirtualServer matches vs/other"},
 		{"status -n without-crds", 2, "lvs-operator is not installed"},
 		{"top", 2, "pods/portforward"},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -18,11 +19,14 @@ import (
 )
 
 func (s *session) statusCommand() *cobra.Command {
+	var all bool
 	cmd := &cobra.Command{
-		Use: "status [ADDRESS[:PORT] | vs/NAME | svc/NAME]", Short: "Show the directors and their IPVS tables",
-		Long: `Show the directors, and what ipvsadm -Ln shows on each, with the names of pods and nodes.
+		Use: "status [ADDRESS[:PORT] | vs/NAME | svc/NAME]", Short: "Show the directors, and the health of each port",
+		Long: `Show the directors, each port with its health, and the real servers that are not up. With an argument, show all
+real servers of those ports.
 
-A standby also counts the connections that it has received by connection sync.`,
+--all shows what ipvsadm -Ln shows on each director, with the names of pods and nodes. A row "(node)" there is the IPVS
+destination for all pods of that node. A standby also counts the connections that it has received by connection sync.`,
 		Example: "  kubectl lvs status -A\n  kubectl lvs status svc/web -n shop",
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: s.complete(s.queries),
 		RunE: s.connected(func(ctx context.Context, args []string) error {
@@ -30,9 +34,10 @@ A standby also counts the connections that it has received by connection sync.`,
 			if err != nil {
 				return err
 			}
-			return s.print(o, func() { printStatus(s.stdout, o); s.warnAbout(o) })
+			return s.print(o, func() { printStatus(s.stdout, o, all, len(args) > 0); s.warnAbout(o) })
 		}),
 	}
+	cmd.Flags().BoolVar(&all, "all", false, "Show the complete table of each director.")
 	s.addOutputFlag(cmd)
 	s.addAllNamespacesFlag(cmd)
 	return cmd
@@ -81,7 +86,7 @@ func (s *session) warnAbout(o *overview.Overview) {
 	}
 }
 
-func printStatus(out io.Writer, o *overview.Overview) {
+func printStatus(out io.Writer, o *overview.Overview, allTables, allServers bool) {
 	rows := [][]string{{"DIRECTOR", "POOL", "ROLE", "ADDRESS", "VERSION", "RACK", "PROBLEM"}}
 	for _, d := range o.Directors {
 		if d.Held {
@@ -100,10 +105,39 @@ func printStatus(out io.Writer, o *overview.Overview) {
 	}
 	printPeers(out, o.Directors)
 	printRanges(out, o.Ranges)
-	for _, d := range o.Directors {
-		printPorts(out, fmt.Sprintf("%s (%s)", d.Name, d.Role), d.Ports)
+	var live, fromStatus []overview.Port
+	for _, port := range o.Ports {
+		if !allTables {
+			port.Servers = shownServers(port.Servers, allServers)
+		}
+		if port.Live {
+			live = append(live, port)
+		} else {
+			fromStatus = append(fromStatus, port)
+		}
 	}
-	printPorts(out, "From the VirtualServers' status", slices.DeleteFunc(slices.Clone(o.Ports), func(p overview.Port) bool { return p.Live }))
+	if allTables {
+		for _, d := range o.Directors {
+			printPorts(out, fmt.Sprintf("%s (%s)", d.Name, d.Role), d.Ports)
+		}
+	} else {
+		printPorts(out, "From the active directors", live)
+	}
+	printPorts(out, "From the VirtualServers' status", fromStatus)
+}
+
+// shownServers omits the nodes whose pods are listed, and unless all is set, the real servers that are up.
+func shownServers(servers []overview.Server, all bool) []overview.Server {
+	hasPods := map[netip.Addr]bool{}
+	for i := range servers {
+		hasPods[servers[i].Via] = true
+	}
+	return slices.DeleteFunc(slices.Clone(servers), func(s overview.Server) bool {
+		if s.Kind == telemetry.Node {
+			return hasPods[s.Address.Addr()]
+		}
+		return !all && s.Kind == telemetry.RealServer && s.State == string(v1alpha1.ObservedUp)
+	})
 }
 
 func printPorts(out io.Writer, title string, ports []overview.Port) {
@@ -118,10 +152,7 @@ func printPorts(out io.Writer, title string, ports []overview.Port) {
 	}
 	rows := [][]string{{"ADDRESS", "NAME", "NODE", "FORWARD", "WEIGHT", "ACTIVE", "INACTIVE", "STATE"}}
 	for _, port := range ports {
-		state, scheduler := "Ready", port.Scheduler
-		if port.Problem != "" {
-			state = "NotReady: " + port.Problem
-		}
+		state, scheduler := port.Health.String(), port.Scheduler
 		if port.Withdrawn {
 			state += " (route withdrawn)"
 		}

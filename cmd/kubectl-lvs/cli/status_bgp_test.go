@@ -34,7 +34,7 @@ func TestStatusShowsRacksAndPolicy(t *testing.T) {
 		}
 	}
 	var out strings.Builder
-	printStatus(&out, o)
+	printStatus(&out, o, true, false)
 	for _, want := range []string{"east", "10.0.0.0/24", "192.0.2.3 L2 -", "Both edge - 100 IPv4/24 WhenUnavailable", "(route withdrawn)"} {
 		if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
 			t.Errorf("%q is missing:\n%s", want, &out)

@@ -46,6 +46,8 @@ type State struct {
 	BGP map[string]*v1alpha1.BGP
 	// Racks has the value of the pool's rackLabel for each director whose Node is readable.
 	Racks map[string]string
+	// UnreadyNodes has the directors whose Node is readable and not Ready.
+	UnreadyNodes map[string]bool
 	// Pods are the operator's own.
 	Pods      []corev1.Pod
 	Installer Installer
@@ -97,9 +99,33 @@ func (c *Client) State(ctx context.Context, namespaces ...string) (*State, error
 	if slices.ContainsFunc(s.Directors, UsesBGP) {
 		// Otherwise the pools affect only the wording of remedies, and the roles for users cannot read them.
 		s.Gaps = MergeGaps(s.Gaps, poolsGap)
-		c.readBGP(ctx, s)
+		s.addBGP()
 	}
+	c.readNodes(ctx, s)
 	return s, nil
+}
+
+// readNodes reads the directors' Nodes. A failure is not a gap, because the Directors usually have the same information.
+func (c *Client) readNodes(ctx context.Context, s *State) {
+	if len(s.Directors) == 0 {
+		return
+	}
+	s.Racks, s.UnreadyNodes = map[string]string{}, map[string]bool{}
+	nodes, errs := make([]corev1.Node, len(s.Directors)), make([]error, len(s.Directors))
+	var wg sync.WaitGroup
+	for i := range s.Directors {
+		wg.Go(func() { errs[i] = c.Get(ctx, client.ObjectKey{Name: s.Directors[i].Name}, &nodes[i]) })
+	}
+	wg.Wait()
+	for i := range s.Directors {
+		d := &s.Directors[i]
+		if pool := d.Spec.DirectorPoolName; errs[i] == nil && s.HasRacks(pool) {
+			s.Racks[d.Name] = nodes[i].Labels[s.BGP[pool].RackLabel]
+		}
+		s.UnreadyNodes[d.Name] = slices.ContainsFunc(nodes[i].Status.Conditions, func(c corev1.NodeCondition) bool {
+			return c.Type == corev1.NodeReady && c.Status != corev1.ConditionTrue
+		})
+	}
 }
 
 func (c *Client) operatorPods(ctx context.Context) (_ []corev1.Pod, gap string) {
