@@ -17,6 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/hostport"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
@@ -51,6 +52,8 @@ type Facts struct {
 	Capacities      map[cluster.Reporter]telemetry.Capacity
 	Directors       []v1alpha1.Director
 	RealServerNodes []v1alpha1.RealServerNode
+	// Overview has the health of the directors and their ports.
+	Overview overview.Overview
 	// HostPorts conflict with the ports of VIPs.
 	HostPorts Fact[[]hostport.Conflict]
 	// Installers are the objects with which other tools manage the chart.
