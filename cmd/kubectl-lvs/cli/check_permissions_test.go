@@ -22,10 +22,12 @@ func wantAllOK(t *testing.T, forbidden string) {
 		own  = "lvs-operator.io/v1alpha1"
 		node = `{"metadata":{"name":%q},"status":{"conditions":[{"type":"Ready","status":"True"}],
 			"nodeInfo":{"osImage":"Talos (v1.15.0)","kernelVersion":"6.12.0","operatingSystem":"linux"}}}`
-		director  = `{"metadata":{"name":%q},"spec":{"directorPoolName":"default"},"status":{"kubeProxyMode":"nftables"}}`
-		metadata  = `"metadata":{"name":"agent","labels":{"app.kubernetes.io/component":"realserver"}}`
-		agents    = `{` + metadata + `,"status":{"desiredNumberScheduled":1,"numberReady":1}}`
-		agent     = `{` + metadata + `,"status":{"conditions":[{"type":"Ready","status":"True"}]}}`
+		director = `{"metadata":{"name":%q},"spec":{"directorPoolName":"default"},"status":{"kubeProxyMode":"nftables"}}`
+		metadata = `"metadata":{"name":"agent","labels":{"app.kubernetes.io/component":"realserver"}}`
+		agents   = `{` + metadata + `,"status":{"desiredNumberScheduled":1,"numberReady":1}}`
+		agent    = `{` + metadata + `,"status":{"conditions":[{"type":"Ready","status":"True"}]}}`
+		running  = `{"metadata":{"name":%[1]q,"labels":{"app.kubernetes.io/component":"director"}},"spec":{"nodeName":%[1]q},
+			"status":{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}}`
 		delegated = `{"metadata":{"namespace":"shop","name":"web"},"spec":{"directorPoolName":"default","serviceName":"web",
 			"internalClients":"ClusterProxy","addresses":["192.0.2.1"],"ports":[{"port":80}]}}`
 	)
@@ -33,7 +35,7 @@ func wantAllOK(t *testing.T, forbidden string) {
 	bodies := map[string]string{
 		"version":  `{"gitVersion":"v1.34.0"}`,
 		"nodes":    listJSON("v1", "Node", two(node)),
-		"services": listJSON("v1", "Service", ""), "daemonsets": listJSON("apps/v1", "DaemonSet", agents), "pods": listJSON("v1", "Pod", agent),
+		"services": listJSON("v1", "Service", ""), "daemonsets": listJSON("apps/v1", "DaemonSet", agents), "pods": listJSON("v1", "Pod", agent+","+two(running)),
 		"directorpools":  listJSON(own, "DirectorPool", `{"metadata":{"name":"default"}}`),
 		"directors":      listJSON(own, "Director", two(director)),
 		"virtualservers": listJSON(own, "VirtualServer", delegated),

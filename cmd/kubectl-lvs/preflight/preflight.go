@@ -83,7 +83,7 @@ func Evaluate(f *Facts, ranges iprange.Ranges) (results []Result) {
 	}
 	limits := capacity(f.Capacities, len(f.Nodes.Value.Items))
 	return slices.Concat(results, f.components(), f.rollouts(), f.remoteNodes(ranges), f.distributions(), f.standbys(), f.capturedPorts(),
-		limits, earlyTakeover(f.Directors), f.aggregates(), f.gracefulRestarts(), f.controlPlane(), f.gitOps(), f.outsideRanges())
+		limits, earlyTakeover(f.Directors), f.aggregates(), f.gracefulRestarts(), f.controlPlane(), f.gitOps(), f.outsideRanges(), f.health())
 }
 
 func (f *Facts) kubernetes() (Status, string) {

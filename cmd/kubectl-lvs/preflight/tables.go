@@ -41,6 +41,7 @@ func (f *Facts) gatherDirectors(ctx context.Context, c *cluster.Client) {
 	}
 	f.Capacities, _ = c.Capacities(ctx, state, directors)
 	ports, _ := c.Ports(ctx, state, directors, netip.Addr{})
+	f.gatherOverview(ctx, c, state, ports)
 	for i, director := range directors {
 		if buckets := state.Directors[i].Status.ConnectionTableSize; buckets > 0 && len(ports[director]) > 0 {
 			f.Tables = append(f.Tables, ConnectionTable{director.Node, telemetry.Entries(ports[director]), buckets})
