@@ -35,10 +35,22 @@ func TestSilenceNeedsEveryCountedConnection(t *testing.T) {
 }
 
 func TestDrainWaitsForAllDirectorsWithBGP(t *testing.T) {
+	ports := portWith(0, 0)
+	ports[0].Scheduler = string(v1alpha1.SchedulerMaglevHashing)
 	for peers, want := range []bool{true, false} {
 		other := overview.Director{Ports: portWith(1, 0), BGPPeers: make([]v1alpha1.BGPPeerStatus, peers)}
-		if text, done := host.Progress(&overview.Overview{Ports: portWith(0, 0), Directors: []overview.Director{other}}, true); done != want {
+		if text, done := host.Progress(&overview.Overview{Ports: ports, Directors: []overview.Director{other}}, true); done != want {
 			t.Errorf("%d BGP peers: done = %t (%s)", peers, done, text)
 		}
+	}
+}
+
+// A standby keeps its copy of a connection until the idle timeout if it misses the sync message about the end.
+func TestDrainIgnoresTheCopiesOfAStandbyThatForwardsNothing(t *testing.T) {
+	ports := portWith(0, 0)
+	ports[0].Scheduler = string(v1alpha1.SchedulerWeightedRoundRobin)
+	standby := overview.Director{Ports: portWith(1, 0), BGPPeers: make([]v1alpha1.BGPPeerStatus, 1)}
+	if text, done := host.Progress(&overview.Overview{Ports: ports, Directors: []overview.Director{standby}}, true); !done {
+		t.Errorf("the drain is not done: %s", text)
 	}
 }

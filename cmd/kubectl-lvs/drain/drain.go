@@ -12,6 +12,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
@@ -135,11 +136,14 @@ func isCounted(port *overview.Port, server *overview.Server) bool {
 	return port.Live && (server.Traffic != nil || !server.Via.IsValid())
 }
 
-// established returns the number of a server's connections. With BGP, each director forwards some, and may not know those of
-// the others. It takes the largest count, because a sum would repeat the connections that are synced.
+// established returns the number of a server's connections. With BGP and the scheduler mh, each director forwards some, and
+// may not know those of the others. It takes the largest count, because a sum would repeat the connections that are synced.
 func established(o *overview.Overview, port *overview.Port, server *overview.Server) (count uint32) {
 	if server.Traffic != nil {
 		count = server.Traffic.Active
+	}
+	if port.Scheduler != string(v1alpha1.SchedulerMaglevHashing) {
+		return count // The standbys have only copies, which can outlast their connections.
 	}
 	for i := range o.Directors {
 		d := &o.Directors[i]
