@@ -27,9 +27,22 @@ type waiter struct {
 	// shown is the last progress message, and named the last one that was followed by connections.
 	shown, named string
 	nextListing  time.Time
+	// running delivers the listing that is in progress, or is nil. The polls continue meanwhile, because a large table takes seconds.
+	running chan listing
+}
+
+// listing has the remaining connections at the time of a progress message.
+type listing struct {
+	telemetry.Connections
+	progress string
+	// silent means that --idle covers all of them.
+	silent bool
+	took   time.Duration
 }
 
 func (s *session) awaitState(ctx context.Context, subject *drain.Subject, o *drainOptions) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	w := &waiter{session: s, subject: subject, options: o}
 	for deadline := time.Now().Add(o.timeout); ; {
 		isLast := time.Now().After(deadline)
@@ -39,15 +52,15 @@ func (s *session) awaitState(ctx context.Context, subject *drain.Subject, o *dra
 		if done, err := w.poll(ctx); done || err != nil {
 			return err
 		}
+		if silent, err := w.await(ctx, isLast); silent || err != nil {
+			return err
+		}
 		if isLast {
 			printLine(s.stderr, "Timed out after %s. The change stays in effect.", o.timeout)
 			if o.drained && o.idle == 0 {
 				printLine(s.stderr, "To ignore silent connections, such as those of vanished clients, add --idle 5m.")
 			}
 			return exitNegative
-		}
-		if err := sleep(ctx, time.Second); err != nil {
-			return err
 		}
 	}
 }
@@ -69,35 +82,61 @@ func (w *waiter) poll(ctx context.Context) (done bool, err error) {
 		w.warn(view.Gaps)
 	}
 	needsListing := w.options.drained && (w.options.idle > 0 || w.named != w.shown)
-	if done || !needsListing || time.Now().Before(w.nextListing) {
-		return done, nil
+	if !done && needsListing && w.running == nil && !time.Now().Before(w.nextListing) {
+		w.startListing(ctx, state, view)
 	}
-	return w.listRemaining(ctx, state, view), nil
+	return done, nil
 }
 
-// listRemaining names some of the remaining connections, and reports whether --idle covers all of them.
-func (w *waiter) listRemaining(ctx context.Context, state *cluster.State, view *overview.Overview) (silent bool) {
+func (w *waiter) startListing(ctx context.Context, state *cluster.State, view *overview.Overview) {
 	remaining := w.subject.Remaining(view)
 	if len(remaining.Selections) == 0 {
-		return false
+		return
 	}
-	began := time.Now()
-	var list telemetry.Connections
-	// Before Linux 6.14, an entry that expires during a listing can hide a busy one, so a second listing confirms the first.
-	for range 2 {
-		list, _ = w.connections(ctx, state, view, telemetry.ConnectionQuery{Selections: remaining.Selections})
-		if silent = remaining.AreSilent(&list, w.options.idle); !silent {
-			break
+	l, began, result := listing{progress: w.shown}, time.Now(), make(chan listing, 1)
+	w.running = result
+	go func() {
+		// Before Linux 6.14, an entry that expires during a listing can hide a busy one, so a second listing confirms the first.
+		for range 2 {
+			l.Connections, _ = w.connections(ctx, state, view, telemetry.ConnectionQuery{Selections: remaining.Selections})
+			if l.silent = remaining.AreSilent(&l.Connections, w.options.idle); !l.silent {
+				break
+			}
+		}
+		l.took = time.Since(began)
+		result <- l
+	}()
+}
+
+// await pauses until the next poll, or until a listing shows that --idle covers all connections. After the last poll, it
+// waits only for the listing.
+func (w *waiter) await(ctx context.Context, isLast bool) (silent bool, err error) {
+	var nextPoll <-chan time.Time
+	if !isLast {
+		nextPoll = time.After(time.Second)
+	}
+	for !silent && (!isLast || w.running != nil) {
+		select {
+		case <-ctx.Done():
+			return false, ctx.Err()
+		case <-nextPoll:
+			return false, nil
+		case l := <-w.running:
+			w.running, w.nextListing, silent = nil, time.Now().Add(listPause+listPauseFactor*l.took), l.silent
+			w.show(&l)
 		}
 	}
-	w.nextListing = time.Now().Add(listPause + listPauseFactor*time.Since(began))
-	if silent {
+	return silent, nil
+}
+
+// show names some of the connections, once for each progress message.
+func (w *waiter) show(l *listing) {
+	if l.silent {
 		printLine(w.stderr, "Ignoring the remaining connections, which have been silent for at least %s.", w.options.idle)
 	}
-	if silent || w.named != w.shown {
-		w.named = w.shown
-		printConnections(w.stderr, &list, maxNamedConnections)
-		w.warn(list.Gaps)
+	if l.silent || w.named != l.progress {
+		w.named = l.progress
+		printConnections(w.stderr, &l.Connections, maxNamedConnections)
+		w.warn(l.Gaps)
 	}
-	return silent
 }

@@ -46,6 +46,8 @@ type fakeCluster struct {
 
 	// answers has the responses to other paths, by pod and path. A nil value stands for an unknown path.
 	answers map[[2]string]any
+	// beforeAnswer runs when a pod has received a request. It may be nil.
+	beforeAnswer func(pod, path string)
 
 	kubeconfig string
 	// lists has the objects by resource, and ports the live data by pod.
@@ -187,6 +189,9 @@ func (c *fakeCluster) servePod(stream io.ReadWriter, pod string) {
 			c.addBusy(1)
 			time.Sleep(c.delay)
 			c.addBusy(-1)
+		}
+		if c.beforeAnswer != nil {
+			c.beforeAnswer(pod, request.URL.Path)
 		}
 		body := []byte("{}")
 		if vip := request.URL.Query().Get("vip"); request.URL.Path == telemetry.PortsPath {
