@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
@@ -29,6 +30,9 @@ type waiter struct {
 	nextListing  time.Time
 	// running delivers the listing that is in progress, or is nil. The polls continue meanwhile, because a large table takes seconds.
 	running chan listing
+	// warned has the gaps of earlier listings. canList means that the last one was complete, which --idle needs.
+	warned  []string
+	canList bool
 }
 
 // listing has the remaining connections at the time of a progress message.
@@ -57,7 +61,7 @@ func (s *session) awaitState(ctx context.Context, subject *drain.Subject, o *dra
 		}
 		if isLast {
 			printLine(s.stderr, "Timed out after %s. The change stays in effect.", o.timeout)
-			if o.drained && o.idle == 0 {
+			if w.canList && o.idle == 0 {
 				printLine(s.stderr, "To ignore silent connections, such as those of vanished clients, add --idle 5m.")
 			}
 			return exitNegative
@@ -131,12 +135,15 @@ func (w *waiter) await(ctx context.Context, isLast bool) (silent bool, err error
 
 // show names some of the connections, once for each progress message.
 func (w *waiter) show(l *listing) {
+	w.canList = !l.Incomplete
 	if l.silent {
 		printLine(w.stderr, "Ignoring the remaining connections, which have been silent for at least %s.", w.options.idle)
 	}
 	if l.silent || w.named != l.progress {
 		w.named = l.progress
 		printConnections(w.stderr, &l.Connections, maxNamedConnections)
-		w.warn(l.Gaps)
+		fresh := slices.DeleteFunc(l.Gaps, func(gap string) bool { return slices.Contains(w.warned, gap) })
+		w.warned = append(w.warned, fresh...)
+		w.warn(fresh)
 	}
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -28,5 +29,15 @@ func TestDrainEndsDuringTheListingOfALargeTable(t *testing.T) {
 	c.run(t, 0, "drain node/node-1 --wait")
 	if took := time.Since(began); took > 7*time.Second {
 		t.Errorf("the last connection closed after a second, but the drain took %s", took)
+	}
+}
+
+func TestDrainNamesAnOlderDirectorOnlyOnce(t *testing.T) {
+	t.Parallel()
+	c := (&fakeCluster{answers: map[[2]string]any{{"director-lb-1", telemetry.ConnectionsPath}: nil}}).start(t, 2)
+	c.closeConnections(100, func() {})
+	_, messages := c.run(t, 1, "drain node/node-1 --wait --timeout 1s")
+	if strings.Count(messages, "older version") > 1 || strings.Contains(messages, "--idle") {
+		t.Errorf("want at most one warning, and no advice that these directors cannot follow:\n%s", messages)
 	}
 }
