@@ -77,7 +77,9 @@ func (c *Client) TimedPorts(
 	if vip.IsValid() {
 		query.Set("vip", vip.String())
 	}
-	return requestAll[[]telemetry.Port](ctx, c, s, from, request{http.MethodGet, telemetry.PortsPath, query, portsTimeout})
+	ports, times, gaps := requestAll[[]telemetry.Port](ctx, c, s, from, request{http.MethodGet, telemetry.PortsPath, query, portsTimeout})
+	s.completeOlder(ports)
+	return ports, times, gaps
 }
 
 // Capacities requests the capacity of directors.

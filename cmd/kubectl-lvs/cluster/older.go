@@ -1,0 +1,35 @@
+package cluster
+
+import (
+	"strings"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/conditions"
+	"github.com/lvs-operator/lvs-operator/internal/telemetry"
+)
+
+// completeOlder sets Spare and Ejected for the directors of 0.9.0, which report neither these nor a port's Health.
+func (s *State) completeOlder(all Ports) {
+	floating := map[[2]string]bool{}
+	for i := range s.VirtualServers {
+		if vs := &s.VirtualServers[i]; vs.Spec.Floating != nil {
+			floating[[2]string{vs.Namespace, vs.Name}] = true
+		}
+	}
+	for reporter, ports := range all {
+		for i := range ports {
+			if port := &ports[i]; reporter.Component == Director && port.Health.Status == "" {
+				completeServers(port.Servers, floating[[2]string{port.Namespace, port.VirtualServer}])
+			}
+		}
+	}
+}
+
+func completeServers(servers []telemetry.Server, floating bool) {
+	for i := range servers {
+		if server := &servers[i]; server.Kind == telemetry.RealServer && server.Weight == 0 {
+			server.Spare = floating && server.State == string(v1alpha1.ObservedUp)
+			server.Ejected = strings.HasPrefix(server.Reason, conditions.EjectedReason(""))
+		}
+	}
+}
