@@ -63,7 +63,7 @@ var (
 	entries = prometheus.NewDesc("lvs_director_ipvs_entries",
 		"IPVS entries of the VIPs' ports: connections in any state, and templates.", nil, nil)
 	failingPorts = prometheus.NewDesc("lvs_director_failing_ports",
-		"Announced ports whose health is Failing. It is absent without any, and does not depend on the series limit.", []string{"reason"}, nil)
+		"Announced ports whose health is Failing. It is absent without any, and is also reported with a series limit of 0.", []string{"reason"}, nil)
 	buckets = prometheus.NewDesc("lvs_director_ipvs_buckets", "The largest size of the IPVS hash table.", nil, nil)
 
 	omittedPorts = prometheus.NewDesc("lvs_metrics_omitted_ports",
