@@ -103,6 +103,13 @@ type RealServerCounts struct {
 	ReadyWeight int32 `json:"readyWeight"`
 }
 
+// RealServerCause is a cause of a real server's state that programs act on.
+// +kubebuilder:validation:Enum=Ejected
+type RealServerCause string
+
+// CauseEjected means that passive failure detection has taken a real server out of service.
+const CauseEjected RealServerCause = "Ejected"
+
 // RealServerStatus is the observed state of a real server.
 type RealServerStatus struct {
 	// address is the real server's IP address.
@@ -136,9 +143,9 @@ type RealServerStatus struct {
 	// +optional
 	Reason string `json:"reason,omitempty"`
 
-	// ejected means that the server is Down because passive failure detection has seen its new connections fail.
+	// cause is Ejected if the server is Down because its new connections failed. It is omitted otherwise.
 	// +optional
-	Ejected bool `json:"ejected,omitempty"`
+	Cause RealServerCause `json:"cause,omitempty"`
 
 	// since is the time at which the reporting director first observed this state.
 	// +optional

@@ -29,7 +29,7 @@ func serversEjected(old, desired v1alpha1.VirtualServerStatus) []Event {
 	down := downIn(desired)
 	for i, label := range labels(down) {
 		before := slices.IndexFunc(old.RealServers, sameServer(down[i]))
-		if down[i].Ejected && (before < 0 || !old.RealServers[before].Ejected) {
+		if down[i].Cause == v1alpha1.CauseEjected && (before < 0 || old.RealServers[before].Cause != v1alpha1.CauseEjected) {
 			messages = append(messages, label+" is "+down[i].Reason)
 		}
 	}

@@ -110,7 +110,9 @@ func (e entry) status(in Outcome, before *v1alpha1.RealServerStatus) v1alpha1.Re
 		Address: e.id.Addr().String(), Port: int32(e.id.Port()), Weight: int32(e.server.weight), Pod: e.server.pod,
 		State: e.observed.state, Reason: abbreviate.Text(e.observed.reason, maxReasonLength), Since: seconds(in.Now),
 	}
-	status.Ejected = e.server.cause == plan.Ejected && status.State == v1alpha1.ObservedDown
+	if e.server.cause == plan.Ejected && status.State == v1alpha1.ObservedDown {
+		status.Cause = v1alpha1.CauseEjected
+	}
 	if !e.observed.since.IsZero() {
 		status.Since = seconds(e.observed.since)
 	}

@@ -119,11 +119,11 @@ func virtualServerRules() []rule {
 		},
 		{
 			at: "VirtualServer.spec", message: "the product of the numbers of sourceRanges, ports and addresses must be at most 16384: split the VirtualServer",
-			accepts: []string{clientsAndPorts("sourceRanges", 128, 128)}, rejects: []string{clientsAndPorts("sourceRanges", 129, 128)},
+			accepts: []string{clientsAndPorts("sourceRanges", 128)}, rejects: []string{clientsAndPorts("sourceRanges", 129)},
 		},
 		{
 			at: "VirtualServer.spec", message: "the product of the numbers of deniedSources, ports and addresses must be at most 16384: split the VirtualServer",
-			accepts: []string{clientsAndPorts("deniedSources", 128, 128)}, rejects: []string{clientsAndPorts("deniedSources", 129, 128)},
+			accepts: []string{clientsAndPorts("deniedSources", 128)}, rejects: []string{clientsAndPorts("deniedSources", 129)},
 		},
 		{
 			at: "VirtualServer.spec", message: "schedulerFlags can be set only with the schedulers sh and mh",
@@ -158,14 +158,14 @@ func virtualServerRules() []rule {
 	}
 }
 
-// clientsAndPorts returns a patch with the given numbers of ranges in a field, and of ports.
-func clientsAndPorts(field string, clients, ports int) string {
+// clientsAndPorts returns a patch with the given number of ranges in a field, and 128 ports.
+func clientsAndPorts(field string, clients int) string {
 	patch := "{spec: {" + field + ": ["
 	for i := range clients {
 		patch += fmt.Sprintf("10.%d.0.0/16, ", i)
 	}
 	patch += "], ports: ["
-	for i := range ports {
+	for i := range 128 {
 		patch += fmt.Sprintf("{port: %d}, ", i+1)
 	}
 	return patch + "]}}"

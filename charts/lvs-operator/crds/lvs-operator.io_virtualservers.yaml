@@ -1783,10 +1783,12 @@ spec:
                       maxLength: 45
                       minLength: 2
                       type: string
-                    ejected:
-                      description: ejected means that the server is Down because passive
-                        failure detection has seen its new connections fail.
-                      type: boolean
+                    cause:
+                      description: cause is Ejected if the server is Down because
+                        its new connections failed. It is omitted otherwise.
+                      enum:
+                      - Ejected
+                      type: string
                     pod:
                       description: |-
                         pod is the name of the real server's pod in the VirtualServer's namespace, if it is a pod. A

@@ -1,14 +1,12 @@
 package cluster
 
 import (
-	"strings"
-
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
 )
 
-// completeOlder sets Spare and Ejected for the directors of 0.9.0, which report neither these nor a port's Health.
+// completeOlder sets Spare for the directors of 0.9.0, which report neither that nor a port's Health. During a rolling
+// update, a drain would otherwise take a spare for a server that is already drained.
 func (s *State) completeOlder(all Ports) {
 	floating := map[[2]string]bool{}
 	for i := range s.VirtualServers {
@@ -29,7 +27,6 @@ func completeServers(servers []telemetry.Server, floating bool) {
 	for i := range servers {
 		if server := &servers[i]; server.Kind == telemetry.RealServer && server.Weight == 0 {
 			server.Spare = floating && server.State == string(v1alpha1.ObservedUp)
-			server.Ejected = strings.HasPrefix(server.Reason, conditions.EjectedReason(""))
 		}
 	}
 }

@@ -273,7 +273,7 @@ func FromStatus(vs *v1alpha1.VirtualServer, target *telemetry.Port) (port teleme
 		}
 		server := telemetry.Server{
 			Kind: telemetry.RealServer, Address: netip.AddrPortFrom(addr, uint16(status.Port)), Pod: status.Pod,
-			State: string(status.State), Reason: status.Reason, Ejected: status.Ejected,
+			State: string(status.State), Reason: status.Reason, Ejected: status.Cause == v1alpha1.CauseEjected,
 		}
 		// The status has a spare's configured weight, and not its weight in the kernel.
 		isUp := status.State == v1alpha1.ObservedUp

@@ -66,7 +66,8 @@ func TestConnections(t *testing.T) {
 		"client": {telemetry.ConnectionQuery{Selections: listedVIPs, Client: netip.MustParsePrefix("198.51.100.2/31")}, []string{synced}, 0},
 		"node": {
 			telemetry.ConnectionQuery{Selections: []telemetry.Selection{{VIP: listedVIPs[0].VIP, Ports: listedPorts, Servers: []netip.Addr{listedNode}}}},
-			[]string{toNode}, 0,
+			[]string{toNode},
+			0,
 		},
 	} {
 		list, err := table.Connections(t.Context(), tc.query)
