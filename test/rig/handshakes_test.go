@@ -74,6 +74,7 @@ func TestFailingHandshakes(t *testing.T) {
 	for _, c := range cases {
 		c.wantEvents(t, r)
 	}
+	wantAgreeingOverviews(t, r, first)
 
 	t.Log("Repairing all but the target ports")
 	repair()
@@ -89,6 +90,26 @@ func TestFailingHandshakes(t *testing.T) {
 	r.AwaitHolder(t, second)
 	awaitHandshakes(t, r, []handshakeCase{{name: cases[0].name, pod: cases[0].pod}})
 	awaitHandshakes(t, r, cases[:2])
+}
+
+// wantAgreeingOverviews expects that a wrong targetPort shows everywhere, and that only certain failures can page.
+func wantAgreeingOverviews(t *testing.T, r *rigtest.Rig, active *rigtest.Node) {
+	t.Helper()
+	for name, want := range map[string]string{"target-port-192-168-11-200": v1alpha1.ReasonTargetPortClosed, "scanned-192-168-11-203": "Healthy"} {
+		if got := r.VirtualServer(t, name).Status.Display.Health; got != want {
+			t.Errorf("the column HEALTH of %s is %q, want %q", name, got, want)
+		}
+	}
+	wantLVS(t, "status", 0, `192.168.11.200:80/TCP .*TargetPortClosed`, `192.168.11.200:8000/TCP .*Healthy`)
+	if got := lvs(t, "check"); !strings.Contains(got.stdout, "TargetPortClosed on 192.168.11.200:80/TCP") {
+		t.Errorf("check does not name the closed port: %s", got)
+	}
+	metrics := active.Director.Metrics(t)
+	for reason, want := range map[string]float64{v1alpha1.ReasonTargetPortClosed: 2, v1alpha1.ReasonClientsUnanswered: 0} {
+		if got := metrics[`lvs_director_failing_ports{reason="`+reason+`"}`]; got != want {
+			t.Errorf("%v ports are failing with %s, want %v", got, reason, want)
+		}
+	}
 }
 
 func handshakeCases(local, remote *corev1.Pod) []handshakeCase {
