@@ -453,6 +453,7 @@ verify-tools:
 generate: ## Generate deep copies, CRDs, config/ from the chart, the reference pages and the chart of takeover times.
 	$(call tool,controller-gen) object paths=./api/...
 	$(call tool,controller-gen) crd paths=./api/... output:crd:dir=config/crd
+	$(GO) run ./hack/crdtext config/crd/lvs-operator.io_*.yaml
 	cp config/crd/lvs-operator.io_*.yaml charts/lvs-operator/crds/
 	$(GO) run ./hack/manifests
 	$(GO) run ./hack/apidocs

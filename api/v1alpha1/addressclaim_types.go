@@ -10,7 +10,7 @@ import (
 // address could be assigned twice. Deleting a claim without holders ends its reservation.
 //
 // +kubebuilder:object:root=true
-// +kubebuilder:resource:scope=Cluster,shortName=ac
+// +kubebuilder:resource:scope=Cluster,shortName=ac,categories=lvs
 // +kubebuilder:printcolumn:name="Namespace",type=string,JSONPath=`.spec.holders[0].namespace`
 // +kubebuilder:printcolumn:name="Service",type=string,JSONPath=`.spec.holders[0].service`
 // +kubebuilder:printcolumn:name="Pool",type=string,JSONPath=`.spec.directorPoolName`

@@ -9,7 +9,7 @@ import (
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
-// +kubebuilder:resource:scope=Cluster,shortName=dir
+// +kubebuilder:resource:scope=Cluster,shortName=dir,categories=lvs
 // +kubebuilder:printcolumn:name="Pool",type=string,JSONPath=`.spec.directorPoolName`
 // +kubebuilder:printcolumn:name="State",type=string,JSONPath=`.status.display.state`
 // +kubebuilder:printcolumn:name="VIPs",type=integer,JSONPath=`.status.counts.virtualIPs`

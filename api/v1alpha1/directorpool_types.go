@@ -10,7 +10,7 @@ import (
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
-// +kubebuilder:resource:scope=Cluster,shortName=dp
+// +kubebuilder:resource:scope=Cluster,shortName=dp,categories=lvs
 // +kubebuilder:printcolumn:name="Interface",type=string,JSONPath=`.spec.interface.name`
 // +kubebuilder:printcolumn:name="Guard",type=string,JSONPath=`.spec.guard`
 // +kubebuilder:printcolumn:name="Used",type=string,JSONPath=`.status.used`

@@ -10,7 +10,7 @@ import (
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
-// +kubebuilder:resource:scope=Cluster,shortName=rsn
+// +kubebuilder:resource:scope=Cluster,shortName=rsn,categories=lvs
 // +kubebuilder:printcolumn:name="Pods",type=integer,JSONPath=`.status.counts.pods`
 // +kubebuilder:printcolumn:name="Prepared",type=integer,JSONPath=`.status.counts.prepared`
 // +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`

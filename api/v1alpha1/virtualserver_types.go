@@ -10,7 +10,7 @@ import (
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
-// +kubebuilder:resource:shortName=vs
+// +kubebuilder:resource:shortName=vs,categories=lvs
 // +kubebuilder:printcolumn:name="VIP",type=string,JSONPath=`.spec.addresses[0]`
 // +kubebuilder:printcolumn:name="Addresses",type=string,priority=1,JSONPath=`.status.display.addresses`
 // +kubebuilder:printcolumn:name="Ports",type=string,JSONPath=`.status.display.ports`

@@ -8,6 +8,8 @@ metadata:
 spec:
   group: lvs-operator.io
   names:
+    categories:
+    - lvs
     kind: AddressClaim
     listKind: AddressClaimList
     plural: addressclaims
@@ -33,25 +35,15 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          AddressClaim records which Services of type LoadBalancer hold an address. Its name is the
-          address, such as 192.168.1.203; an IPv6 address is expanded and uses hyphens instead of colons.
-          kubectl get shows only the first holder. The manager owns these objects. Do not edit them, or an
-          address could be assigned twice. Deleting a claim without holders ends its reservation.
+          AddressClaim records which Services of type LoadBalancer hold an address. Its name is the address, such as 192.168.1.203; an IPv6 address is expanded and uses hyphens instead of colons. kubectl get shows only the first holder. The manager owns these objects. Do not edit them, or an address could be assigned twice. Deleting a claim without holders ends its reservation.
         properties:
           apiVersion:
             description: |-
-              APIVersion defines the versioned schema of this representation of an object.
-              Servers should convert recognized schemas to the latest internal value, and
-              may reject unrecognized values.
-              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+              APIVersion defines the versioned schema of this representation of an object. Servers should convert recognized schemas to the latest internal value, and may reject unrecognized values. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
             type: string
           kind:
             description: |-
-              Kind is a string value representing the REST resource this object represents.
-              Servers may infer this from the endpoint the client submits requests to.
-              Cannot be updated.
-              In CamelCase.
-              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+              Kind is a string value representing the REST resource this object represents. Servers may infer this from the endpoint the client submits requests to. Cannot be updated. In CamelCase. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
             type: string
           metadata:
             type: object
@@ -81,9 +73,7 @@ spec:
                 type: string
               heldFor:
                 description: |-
-                  heldFor lists deleted Services for which the address is reserved. A reservation lasts one
-                  day. If no other address is available, the same namespace can use the address immediately,
-                  and other namespaces after 15 minutes.
+                  heldFor lists deleted Services for which the address is reserved. A reservation lasts one day. If no other address is available, the same namespace can use the address immediately, and other namespaces after 15 minutes.
                 items:
                   description: FormerAddressHolder is a Service for which an address
                     is reserved.
@@ -95,8 +85,7 @@ spec:
                       type: string
                     ports:
                       description: |-
-                        ports are the ports that the Service held on the address, such as 80/TCP. They are reserved
-                        against Services in other namespaces for 15 minutes.
+                        ports are the ports that the Service held on the address, such as 80/TCP. They are reserved against Services in other namespaces for 15 minutes.
                       items:
                         maxLength: 16
                         type: string

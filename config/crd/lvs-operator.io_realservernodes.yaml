@@ -8,6 +8,8 @@ metadata:
 spec:
   group: lvs-operator.io
   names:
+    categories:
+    - lvs
     kind: RealServerNode
     listKind: RealServerNodeList
     plural: realservernodes
@@ -33,24 +35,15 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          RealServerNode reports which pods on a node are prepared to receive traffic. The node's agent
-          creates and updates it. It has the node's name and is deleted with the node. Directors send
-          traffic only to pods that it lists.
+          RealServerNode reports which pods on a node are prepared to receive traffic. The node's agent creates and updates it. It has the node's name and is deleted with the node. Directors send traffic only to pods that it lists.
         properties:
           apiVersion:
             description: |-
-              APIVersion defines the versioned schema of this representation of an object.
-              Servers should convert recognized schemas to the latest internal value, and
-              may reject unrecognized values.
-              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+              APIVersion defines the versioned schema of this representation of an object. Servers should convert recognized schemas to the latest internal value, and may reject unrecognized values. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
             type: string
           kind:
             description: |-
-              Kind is a string value representing the REST resource this object represents.
-              Servers may infer this from the endpoint the client submits requests to.
-              Cannot be updated.
-              In CamelCase.
-              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+              Kind is a string value representing the REST resource this object represents. Servers may infer this from the endpoint the client submits requests to. Cannot be updated. In CamelCase. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
             type: string
           metadata:
             type: object
@@ -74,9 +67,7 @@ spec:
             properties:
               addresses:
                 description: |-
-                  addresses are up to 64 addresses of the node's interfaces, with prefix lengths, such as
-                  192.168.11.31/24. VIPs, loopback addresses and link-local addresses are omitted. Directors
-                  know the node by the first address on their network, so that one stays first while it exists.
+                  addresses are up to 64 addresses of the node's interfaces, with prefix lengths, such as 192.168.11.31/24. VIPs, loopback addresses and link-local addresses are omitted. Directors know the node by the first address on their network, so that one stays first while it exists.
                 items:
                   maxLength: 49
                   type: string
@@ -85,12 +76,10 @@ spec:
                 x-kubernetes-list-type: atomic
               capabilities:
                 description: |-
-                  capabilities are the behaviors that the agent supports. Version 0.9.0 uses them only on nodes
-                  that list them.
+                  capabilities are the behaviors that the agent supports. Version 0.9.0 uses them only on nodes that list them.
                 items:
                   description: |-
-                    Capability names a behavior of a director or an agent. Each lists its capabilities in its status,
-                    because version 0.9.0 reads them during a rolling update, and disables what is missing.
+                    Capability names a behavior of a director or an agent. Each lists its capabilities in its status, because version 0.9.0 reads them during a rolling update, and disables what is missing.
                   maxLength: 63
                   minLength: 1
                   type: string
@@ -105,31 +94,23 @@ spec:
                   properties:
                     lastTransitionTime:
                       description: |-
-                        lastTransitionTime is the last time the condition transitioned from one status to another.
-                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                        lastTransitionTime is the last time the condition transitioned from one status to another. This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
                       type: string
                     message:
                       description: |-
-                        message is a human readable message indicating details about the transition.
-                        This may be an empty string.
+                        message is a human readable message indicating details about the transition. This may be an empty string.
                       maxLength: 32768
                       type: string
                     observedGeneration:
                       description: |-
-                        observedGeneration represents the .metadata.generation that the condition was set based upon.
-                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
-                        with respect to the current state of the instance.
+                        observedGeneration represents the .metadata.generation that the condition was set based upon. For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date with respect to the current state of the instance.
                       format: int64
                       minimum: 0
                       type: integer
                     reason:
                       description: |-
-                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
-                        Producers of specific condition types may define expected values and meanings for this field,
-                        and whether the values are considered a guaranteed API.
-                        The value should be a CamelCase string.
-                        This field may not be empty.
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition. Producers of specific condition types may define expected values and meanings for this field, and whether the values are considered a guaranteed API. The value should be a CamelCase string. This field may not be empty.
                       maxLength: 1024
                       minLength: 1
                       pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
@@ -160,8 +141,7 @@ spec:
                 x-kubernetes-list-type: map
               conntrack:
                 description: |-
-                  conntrack is Dropping while the node drops new connections because its conntrack table is full.
-                  Directors then ignore the timeouts of their health checks of the node's pods. Otherwise it is empty.
+                  conntrack is Dropping while the node drops new connections because its conntrack table is full. Directors then ignore the timeouts of their health checks of the node's pods. Otherwise it is empty.
                 maxLength: 64
                 type: string
               counts:
@@ -169,9 +149,7 @@ spec:
                 properties:
                   networkNamespaces:
                     description: |-
-                      networkNamespaces is the number of network namespaces that the agent has changed and not yet
-                      restored. It includes the node's own if hostNetwork pods have VIPs. Uninstallation waits
-                      until it is 0 or unset.
+                      networkNamespaces is the number of network namespaces that the agent has changed and not yet restored. It includes the node's own if hostNetwork pods have VIPs. Uninstallation waits until it is 0 or unset.
                     format: int32
                     minimum: 0
                     type: integer
@@ -199,8 +177,7 @@ spec:
                   properties:
                     finishingPods:
                       description: |-
-                        finishingPods are the sorted UIDs of the pods that are no longer selected, and still have TCP connections from the VIP.
-                        The node keeps its range until those have ended.
+                        finishingPods are the sorted UIDs of the pods that are no longer selected, and still have TCP connections from the VIP. The node keeps its range until those have ended.
                       items:
                         maxLength: 128
                         type: string
@@ -255,8 +232,7 @@ spec:
                       type: string
                     reservedPorts:
                       description: |-
-                        reservedPorts include ports, and those that older connections may use. Directors return replies only for these,
-                        except where the VIP serves a port. Defaults to ports.
+                        reservedPorts include ports, and those that older connections may use. Directors return replies only for these, except where the VIP serves a port. Defaults to ports.
                       properties:
                         first:
                           description: first is the lowest port.
@@ -287,15 +263,13 @@ spec:
                 x-kubernetes-list-type: atomic
               handOnProblem:
                 description: |-
-                  handOnProblem explains why the node cannot forward connections to any of its pods, and how to
-                  fix it. It is empty if there is no problem.
+                  handOnProblem explains why the node cannot forward connections to any of its pods, and how to fix it. It is empty if there is no problem.
                 maxLength: 512
                 minLength: 1
                 type: string
               handedOnPods:
                 description: |-
-                  handedOnPods are the sorted UIDs of the pods to which the node forwards connections.
-                  Directors ignore other pods on the node, such as those created while the agent is down.
+                  handedOnPods are the sorted UIDs of the pods to which the node forwards connections. Directors ignore other pods on the node, such as those created while the agent is down.
                 items:
                   maxLength: 128
                   type: string
@@ -328,8 +302,7 @@ spec:
                       type: string
                     podAddresses:
                       description: |-
-                        podAddresses are the IP addresses of the prepared sandbox. Directors send traffic only to
-                        these addresses of the pod.
+                        podAddresses are the IP addresses of the prepared sandbox. Directors send traffic only to these addresses of the pod.
                       items:
                         maxLength: 45
                         type: string
@@ -343,14 +316,12 @@ spec:
                       type: string
                     reason:
                       description: |-
-                        reason is OwnNetworkStack if the pod's runtime has a separate network stack, so the pod can
-                        never have a VIP. Otherwise it is empty.
+                        reason is OwnNetworkStack if the pod's runtime has a separate network stack, so the pod can never have a VIP. Otherwise it is empty.
                       maxLength: 64
                       type: string
                     sandbox:
                       description: |-
-                        sandbox is the container runtime's ID of the prepared pod sandbox. A recreated sandbox must
-                        be prepared again.
+                        sandbox is the container runtime's ID of the prepared pod sandbox. A recreated sandbox must be prepared again.
                       maxLength: 128
                       type: string
                     uid:
@@ -400,8 +371,7 @@ spec:
                 x-kubernetes-list-type: atomic
               unnumberedNetworks:
                 description: |-
-                  unnumberedNetworks are up to 64 networks to which the node has a link route, on an interface
-                  without an address of that family. Services can get addresses from them.
+                  unnumberedNetworks are up to 64 networks to which the node has a link route, on an interface without an address of that family. Services can get addresses from them.
                 items:
                   maxLength: 49
                   type: string
@@ -410,9 +380,7 @@ spec:
                 x-kubernetes-list-type: atomic
               virtualServers:
                 description: |-
-                  virtualServers are the VirtualServers, as sorted NAMESPACE/NAME strings, whose connections
-                  the node forwards to its pods. Directors use the forwarding method Node on this node only for
-                  these.
+                  virtualServers are the VirtualServers, as sorted NAMESPACE/NAME strings, whose connections the node forwards to its pods. Directors use the forwarding method Node on this node only for these.
                 items:
                   maxLength: 317
                   type: string

@@ -8,6 +8,8 @@ metadata:
 spec:
   group: lvs-operator.io
   names:
+    categories:
+    - lvs
     kind: DirectorPool
     listKind: DirectorPoolList
     plural: directorpools
@@ -36,24 +38,15 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          DirectorPool is a set of directors that provide high availability for VirtualServers: one
-          director announces each VIP, and the others are standbys. It also defines which addresses and
-          real servers each namespace may use.
+          DirectorPool is a set of directors that provide high availability for VirtualServers: one director announces each VIP, and the others are standbys. It also defines which addresses and real servers each namespace may use.
         properties:
           apiVersion:
             description: |-
-              APIVersion defines the versioned schema of this representation of an object.
-              Servers should convert recognized schemas to the latest internal value, and
-              may reject unrecognized values.
-              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+              APIVersion defines the versioned schema of this representation of an object. Servers should convert recognized schemas to the latest internal value, and may reject unrecognized values. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
             type: string
           kind:
             description: |-
-              Kind is a string value representing the REST resource this object represents.
-              Servers may infer this from the endpoint the client submits requests to.
-              Cannot be updated.
-              In CamelCase.
-              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+              Kind is a string value representing the REST resource this object represents. Servers may infer this from the endpoint the client submits requests to. Cannot be updated. In CamelCase. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
             type: string
           metadata:
             type: object
@@ -62,22 +55,17 @@ spec:
             properties:
               allow:
                 description: |-
-                  allow grants VIPs and real servers to namespaces. Anything that no entry grants is rejected,
-                  so that users cannot take over arbitrary addresses on the network. With no entries, all
-                  VirtualServers are rejected.
+                  allow grants VIPs and real servers to namespaces. Anything that no entry grants is rejected, so that users cannot take over arbitrary addresses on the network. With no entries, all VirtualServers are rejected.
                 items:
                   description: |-
-                    AllowRule grants VIPs and real servers to namespaces. Rules are additive: a VIP and its real
-                    servers can come from different rules.
+                    AllowRule grants VIPs and real servers to namespaces. Rules are additive: a VIP and its real servers can come from different rules.
                   properties:
                     addresses:
                       description: addresses are the allowed VIPs, as single addresses,
                         FIRST-LAST ranges or CIDRs.
                       items:
                         description: |-
-                          AddressRange is a set of addresses of one family: a single address ("192.168.11.200"), an
-                          inclusive range ("192.168.11.200-192.168.11.220") or a CIDR ("192.168.11.0/24"). A range whose
-                          end precedes its start is empty.
+                          AddressRange is a set of addresses of one family: a single address ("192.168.11.200"), an inclusive range ("192.168.11.200-192.168.11.220") or a CIDR ("192.168.11.0/24"). A range whose end precedes its start is empty.
                         maxLength: 91
                         minLength: 2
                         type: string
@@ -104,16 +92,14 @@ spec:
                       x-kubernetes-list-type: set
                     egress:
                       description: |-
-                        egress determines whether pods may open connections from this entry's addresses, and so pass the firewalls
-                        that trust them. Defaults to Denied.
+                        egress determines whether pods may open connections from this entry's addresses, and so pass the firewalls that trust them. Defaults to Denied.
                       enum:
                       - Allowed
                       - Denied
                       type: string
                     name:
                       description: |-
-                        name identifies the entry in the Service annotation lvs-operator.io/range. It must be unique
-                        in the pool, and is required if services is Automatic or OnRequest.
+                        name identifies the entry in the Service annotation lvs-operator.io/range. It must be unique in the pool, and is required if services is Automatic or OnRequest.
                       maxLength: 63
                       minLength: 1
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
@@ -128,8 +114,7 @@ spec:
                             requirements. The requirements are ANDed.
                           items:
                             description: |-
-                              A label selector requirement is a selector that contains values, a key, and an operator that
-                              relates the key and values.
+                              A label selector requirement is a selector that contains values, a key, and an operator that relates the key and values.
                             properties:
                               key:
                                 description: key is the label key that the selector
@@ -137,15 +122,11 @@ spec:
                                 type: string
                               operator:
                                 description: |-
-                                  operator represents a key's relationship to a set of values.
-                                  Valid operators are In, NotIn, Exists and DoesNotExist.
+                                  operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
                                 type: string
                               values:
                                 description: |-
-                                  values is an array of string values. If the operator is In or NotIn,
-                                  the values array must be non-empty. If the operator is Exists or DoesNotExist,
-                                  the values array must be empty. This array is replaced during a strategic
-                                  merge patch.
+                                  values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                 items:
                                   type: string
                                 type: array
@@ -160,9 +141,7 @@ spec:
                           additionalProperties:
                             type: string
                           description: |-
-                            matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
-                            map is equivalent to an element of matchExpressions, whose key field is "key", the
-                            operator is "In", and the values array contains only "value". The requirements are ANDed.
+                            matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
                           type: object
                       type: object
                       x-kubernetes-map-type: atomic
@@ -172,8 +151,7 @@ spec:
                       properties:
                         apiServerCheck:
                           description: |-
-                            apiServerCheck determines whether health checks may have the type APIServer, which uses the operator's
-                            credentials. Defaults to Denied. Allow it only for the operator's own namespace.
+                            apiServerCheck determines whether health checks may have the type APIServer, which uses the operator's credentials. Defaults to Denied. Allow it only for the operator's own namespace.
                           enum:
                           - Allowed
                           - Denied
@@ -227,8 +205,7 @@ spec:
                                 requirements. The requirements are ANDed.
                               items:
                                 description: |-
-                                  A label selector requirement is a selector that contains values, a key, and an operator that
-                                  relates the key and values.
+                                  A label selector requirement is a selector that contains values, a key, and an operator that relates the key and values.
                                 properties:
                                   key:
                                     description: key is the label key that the selector
@@ -236,15 +213,11 @@ spec:
                                     type: string
                                   operator:
                                     description: |-
-                                      operator represents a key's relationship to a set of values.
-                                      Valid operators are In, NotIn, Exists and DoesNotExist.
+                                      operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
                                     type: string
                                   values:
                                     description: |-
-                                      values is an array of string values. If the operator is In or NotIn,
-                                      the values array must be non-empty. If the operator is Exists or DoesNotExist,
-                                      the values array must be empty. This array is replaced during a strategic
-                                      merge patch.
+                                      values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                     items:
                                       type: string
                                     type: array
@@ -259,9 +232,7 @@ spec:
                               additionalProperties:
                                 type: string
                               description: |-
-                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
-                                map is equivalent to an element of matchExpressions, whose key field is "key", the
-                                operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
                               type: object
                           type: object
                           x-kubernetes-map-type: atomic
@@ -270,14 +241,10 @@ spec:
                       type: object
                     realServers:
                       description: |-
-                        realServers are the allowed real server addresses, as single addresses, FIRST-LAST ranges or
-                        CIDRs. A namespace's own pods are always allowed. The namespace can direct health checks to
-                        any port of these hosts.
+                        realServers are the allowed real server addresses, as single addresses, FIRST-LAST ranges or CIDRs. A namespace's own pods are always allowed. The namespace can direct health checks to any port of these hosts.
                       items:
                         description: |-
-                          AddressRange is a set of addresses of one family: a single address ("192.168.11.200"), an
-                          inclusive range ("192.168.11.200-192.168.11.220") or a CIDR ("192.168.11.0/24"). A range whose
-                          end precedes its start is empty.
+                          AddressRange is a set of addresses of one family: a single address ("192.168.11.200"), an inclusive range ("192.168.11.200-192.168.11.220") or a CIDR ("192.168.11.0/24"). A range whose end precedes its start is empty.
                         maxLength: 91
                         minLength: 2
                         type: string
@@ -304,17 +271,14 @@ spec:
                       x-kubernetes-list-type: set
                     serviceSelector:
                       description: |-
-                        serviceSelector restricts the entry to Services with matching labels. Defaults to all
-                        Services. A Service that stops matching keeps its address. Anyone who can edit a Service can
-                        label it, so use namespaceSelector to isolate tenants.
+                        serviceSelector restricts the entry to Services with matching labels. Defaults to all Services. A Service that stops matching keeps its address. Anyone who can edit a Service can label it, so use namespaceSelector to isolate tenants.
                       properties:
                         matchExpressions:
                           description: matchExpressions is a list of label selector
                             requirements. The requirements are ANDed.
                           items:
                             description: |-
-                              A label selector requirement is a selector that contains values, a key, and an operator that
-                              relates the key and values.
+                              A label selector requirement is a selector that contains values, a key, and an operator that relates the key and values.
                             properties:
                               key:
                                 description: key is the label key that the selector
@@ -322,15 +286,11 @@ spec:
                                 type: string
                               operator:
                                 description: |-
-                                  operator represents a key's relationship to a set of values.
-                                  Valid operators are In, NotIn, Exists and DoesNotExist.
+                                  operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
                                 type: string
                               values:
                                 description: |-
-                                  values is an array of string values. If the operator is In or NotIn,
-                                  the values array must be non-empty. If the operator is Exists or DoesNotExist,
-                                  the values array must be empty. This array is replaced during a strategic
-                                  merge patch.
+                                  values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                 items:
                                   type: string
                                 type: array
@@ -345,19 +305,13 @@ spec:
                           additionalProperties:
                             type: string
                           description: |-
-                            matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
-                            map is equivalent to an element of matchExpressions, whose key field is "key", the
-                            operator is "In", and the values array contains only "value". The requirements are ANDed.
+                            matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
                           type: object
                       type: object
                       x-kubernetes-map-type: atomic
                     services:
                       description: |-
-                        services determines which Services of type LoadBalancer get addresses from this entry.
-                        Automatic: any Service; the first matching entry with a free address is used. OnRequest: only
-                        Services that request the entry or one of its addresses. Never, the default: none. Addresses
-                        that end in 0 or 255 are assigned only on request. An OnRequest range also reserves its
-                        addresses against larger entries, unless its entry has all of their addresses of that family.
+                        services determines which Services of type LoadBalancer get addresses from this entry. Automatic: any Service; the first matching entry with a free address is used. OnRequest: only Services that request the entry or one of its addresses. Never, the default: none. Addresses that end in 0 or 255 are assigned only on request. An OnRequest range also reserves its addresses against larger entries, unless its entry has all of their addresses of that family.
                       enum:
                       - Automatic
                       - OnRequest
@@ -381,9 +335,7 @@ spec:
                   refreshInterval:
                     default: 60s
                     description: |-
-                      refreshInterval is the time between the gratuitous ARP packets or unsolicited neighbor
-                      advertisements that the active director sends for each VIP. They correct the caches of hosts
-                      that missed a takeover. Defaults to 60s. The valid range is 1s to 1h.
+                      refreshInterval is the time between the gratuitous ARP packets or unsolicited neighbor advertisements that the active director sends for each VIP. They correct the caches of hosts that missed a takeover. Defaults to 60s. The valid range is 1s to 1h.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -394,13 +346,11 @@ spec:
                 type: object
               bgp:
                 description: |-
-                  bgp makes the directors advertise each VIP to routers as a host route, in addition to ARP and
-                  NDP. VIPs may then be on any network, and all directors forward those whose scheduler is mh.
+                  bgp makes the directors advertise each VIP to routers as a host route, in addition to ARP and NDP. VIPs may then be on any network, and all directors forward those whose scheduler is mh.
                 properties:
                   communities:
                     description: |-
-                      communities are attached to every route: A:B, a large community A:B:C, no-export or
-                      no-advertise.
+                      communities are attached to every route: A:B, a large community A:B:C, no-export or no-advertise.
                     items:
                       description: BGPCommunity is a community (RFC 1997) or a large
                         community (RFC 8092).
@@ -418,8 +368,7 @@ spec:
                     x-kubernetes-list-type: set
                   localASN:
                     description: |-
-                      localASN is the directors' AS number, unless a peer sets another. Changing it restarts all sessions. The valid range
-                      is 1 to 4294967294.
+                      localASN is the directors' AS number, unless a peer sets another. Changing it restarts all sessions. The valid range is 1 to 4294967294.
                     format: int64
                     maximum: 4294967294
                     minimum: 1
@@ -427,8 +376,7 @@ spec:
                   localPreference:
                     default: 100
                     description: |-
-                      localPreference is sent to peers in the directors' own AS. Defaults to 100. The valid range is
-                      1 to 4294967295.
+                      localPreference is sent to peers in the directors' own AS. Defaults to 100. The valid range is 1 to 4294967295.
                     format: int64
                     maximum: 4294967295
                     minimum: 1
@@ -438,13 +386,11 @@ spec:
                       and accept neither connections nor routes.
                     items:
                       description: |-
-                        BGPPeer is a router. Changing its address, AS numbers, port, families, sourceNetwork, hops, password or
-                        gracefulRestart restarts its sessions.
+                        BGPPeer is a router. Changing its address, AS numbers, port, families, sourceNetwork, hops, password or gracefulRestart restarts its sessions.
                       properties:
                         address:
                           description: |-
-                            address is the router's address. Defaults to the default gateway on each director's primary
-                            interface, preferably of IPv4.
+                            address is the router's address. Defaults to the default gateway on each director's primary interface, preferably of IPv4.
                           maxLength: 45
                           minLength: 2
                           type: string
@@ -468,8 +414,7 @@ spec:
                           type: integer
                         bfd:
                           description: |-
-                            bfd enables Bidirectional Forwarding Detection, which the router must enable too. It then
-                            detects a dead director after interval times multiplier.
+                            bfd enables Bidirectional Forwarding Detection, which the router must enable too. It then detects a dead director after interval times multiplier.
                           properties:
                             interval:
                               default: 300ms
@@ -485,8 +430,7 @@ spec:
                             multiplier:
                               default: 3
                               description: |-
-                                multiplier is the number of lost packets that end the session. Defaults to 3. The valid range
-                                is 2 to 50.
+                                multiplier is the number of lost packets that end the session. Defaults to 3. The valid range is 2 to 50.
                               format: int32
                               maximum: 50
                               minimum: 2
@@ -494,9 +438,7 @@ spec:
                           type: object
                         families:
                           description: |-
-                            families are the families of the VIPs that the peer receives. Defaults to the family of its
-                            address. The next hop is the director's address of that family on its primary interface, or on
-                            the network that it shares with a router in another AS. The router needs a route to it.
+                            families are the families of the VIPs that the peer receives. Defaults to the family of its address. The next hop is the director's address of that family on its primary interface, or on the network that it shares with a router in another AS. The router needs a route to it.
                           items:
                             description: BGPFamily is an address family.
                             enum:
@@ -508,16 +450,12 @@ spec:
                           x-kubernetes-list-type: set
                         gracefulRestart:
                           description: |-
-                            gracefulRestart makes the router keep a director's routes while its process restarts. It is off by
-                            default, and meant for a pool with one director, because it slows the takeover after a crash. It
-                            cannot be combined with bfd, with which routers differ in whether they keep the routes.
+                            gracefulRestart makes the router keep a director's routes while its process restarts. It is off by default, and meant for a pool with one director, because it slows the takeover after a crash. It cannot be combined with bfd, with which routers differ in whether they keep the routes.
                           properties:
                             restartTime:
                               default: 120s
                               description: |-
-                                restartTime is how long the router keeps the routes of a stopped or killed director, in whole seconds.
-                                It must cover the start of the next pod, including the image pull. Defaults to 120s. The valid range
-                                is 10s to 1h.
+                                restartTime is how long the router keeps the routes of a stopped or killed director, in whole seconds. It must cover the start of the next pod, including the image pull. Defaults to 120s. The valid range is 10s to 1h.
                               maxLength: 32
                               pattern: ^([0-9]{1,9}(s|m|h))+$
                               type: string
@@ -529,8 +467,7 @@ spec:
                         holdTime:
                           default: 9s
                           description: |-
-                            holdTime is how long the router keeps sending traffic to a dead director without BFD, in whole
-                            seconds. Defaults to 9s. A change applies to the next session. The valid range is 3s to 240s.
+                            holdTime is how long the router keeps sending traffic to a dead director without BFD, in whole seconds. Defaults to 9s. A change applies to the next session. The valid range is 3s to 240s.
                           maxLength: 32
                           pattern: ^([0-9]{1,9}(s|m))+$
                           type: string
@@ -540,9 +477,7 @@ spec:
                               <= duration('240s')
                         hops:
                           description: |-
-                            hops is the TTL of a session with another AS. Defaults to 1, which reaches only a router on
-                            the director's own network. With bfd, a higher value selects multihop BFD and counts as 255.
-                            The valid range is 1 to 255.
+                            hops is the TTL of a session with another AS. Defaults to 1, which reaches only a router on the director's own network. With bfd, a higher value selects multihop BFD and counts as 255. The valid range is 1 to 255.
                           format: int32
                           maximum: 255
                           minimum: 1
@@ -570,8 +505,7 @@ spec:
                                 requirements. The requirements are ANDed.
                               items:
                                 description: |-
-                                  A label selector requirement is a selector that contains values, a key, and an operator that
-                                  relates the key and values.
+                                  A label selector requirement is a selector that contains values, a key, and an operator that relates the key and values.
                                 properties:
                                   key:
                                     description: key is the label key that the selector
@@ -579,15 +513,11 @@ spec:
                                     type: string
                                   operator:
                                     description: |-
-                                      operator represents a key's relationship to a set of values.
-                                      Valid operators are In, NotIn, Exists and DoesNotExist.
+                                      operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
                                     type: string
                                   values:
                                     description: |-
-                                      values is an array of string values. If the operator is In or NotIn,
-                                      the values array must be non-empty. If the operator is Exists or DoesNotExist,
-                                      the values array must be empty. This array is replaced during a strategic
-                                      merge patch.
+                                      values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                     items:
                                       type: string
                                     type: array
@@ -602,16 +532,13 @@ spec:
                               additionalProperties:
                                 type: string
                               description: |-
-                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
-                                map is equivalent to an element of matchExpressions, whose key field is "key", the
-                                operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
                               type: object
                           type: object
                           x-kubernetes-map-type: atomic
                         passwordKey:
                           description: |-
-                            passwordKey is a key of the Secret lvs-bgp in the operator's namespace. Its value, of at most
-                            80 bytes, is the TCP MD5 password. Directors do not connect while the key is missing.
+                            passwordKey is a key of the Secret lvs-bgp in the operator's namespace. Its value, of at most 80 bytes, is the TCP MD5 password. Directors do not connect while the key is missing.
                           maxLength: 253
                           minLength: 1
                           pattern: ^[-._a-zA-Z0-9]+$
@@ -626,8 +553,7 @@ spec:
                           type: integer
                         sourceNetwork:
                           description: |-
-                            sourceNetwork is a CIDR. Each director connects from its own address in that network. By
-                            default the kernel chooses the address.
+                            sourceNetwork is a CIDR. Each director connects from its own address in that network. By default the kernel chooses the address.
                           maxLength: 49
                           type: string
                           x-kubernetes-validations:
@@ -635,8 +561,7 @@ spec:
                             rule: isCIDR(self)
                         ttlSecurity:
                           description: |-
-                            ttlSecurity set to Enabled sends a TTL of 255, and accepts only packets from within hops (RFC 5082). The
-                            router must do the same. Defaults to Disabled.
+                            ttlSecurity set to Enabled sends a TTL of 255, and accepts only packets from within hops (RFC 5082). The router must do the same. Defaults to Disabled.
                           enum:
                           - Enabled
                           - Disabled
@@ -656,8 +581,7 @@ spec:
                     x-kubernetes-list-type: map
                   rackLabel:
                     description: |-
-                      rackLabel is the key of a node label whose value names the node's L2 network. Setting it lets directors
-                      be on several networks, between which they use IP tunnels. Setting or removing it can end open connections.
+                      rackLabel is the key of a node label whose value names the node's L2 network. Setting it lets directors be on several networks, between which they use IP tunnels. Setting or removing it can end open connections.
                     maxLength: 317
                     minLength: 1
                     pattern: ^([a-z0-9][-a-z0-9.]*/)?[A-Za-z0-9][-A-Za-z0-9_.]{0,62}$
@@ -674,9 +598,7 @@ spec:
                             ranges or CIDRs.
                           items:
                             description: |-
-                              AddressRange is a set of addresses of one family: a single address ("192.168.11.200"), an
-                              inclusive range ("192.168.11.200-192.168.11.220") or a CIDR ("192.168.11.0/24"). A range whose
-                              end precedes its start is empty.
+                              AddressRange is a set of addresses of one family: a single address ("192.168.11.200"), an inclusive range ("192.168.11.200-192.168.11.220") or a CIDR ("192.168.11.0/24"). A range whose end precedes its start is empty.
                             maxLength: 91
                             minLength: 2
                             type: string
@@ -846,15 +768,12 @@ spec:
               connectionSync:
                 default: {}
                 description: |-
-                  connectionSync configures the replication of IPVS connections between directors, which lets
-                  open connections survive a takeover.
+                  connectionSync configures the replication of IPVS connections between directors, which lets open connections survive a takeover.
                 properties:
                   group:
                     default: 224.0.0.81
                     description: |-
-                      group is the IPv4 multicast address for sync messages. Defaults to 224.0.0.81. Addresses
-                      outside 224.0.0.0/24 need an IGMP querier if switches use IGMP snooping. Directors without IPv4
-                      use ff12:: followed by this address, such as ff12::e000:51.
+                      group is the IPv4 multicast address for sync messages. Defaults to 224.0.0.81. Addresses outside 224.0.0.0/24 need an IGMP querier if switches use IGMP snooping. Directors without IPv4 use ff12:: followed by this address, such as ff12::e000:51.
                     maxLength: 15
                     minLength: 9
                     type: string
@@ -863,8 +782,7 @@ spec:
                       rule: isIP(self) && cidr('224.0.0.0/4').containsIP(self)
                   interface:
                     description: |-
-                      interface is the network interface for sync messages. It must have an IPv4 address on all
-                      directors, or only IPv6 addresses on all of them. Defaults to the announcement interface.
+                      interface is the network interface for sync messages. It must have an IPv4 address on all directors, or only IPv6 addresses on all of them. Defaults to the announcement interface.
                     properties:
                       name:
                         description: name is the name of the interface. It must be
@@ -882,14 +800,9 @@ spec:
                   mode:
                     default: Enabled
                     description: |-
-                      mode is Enabled, the default, or Disabled. With Disabled, a connection survives a takeover
-                      only while the previous director's node is up. Enabled costs memory on each director for all
-                      connections in the pool.
+                      mode is Enabled, the default, or Disabled. With Disabled, a connection survives a takeover only while the previous director's node is up. Enabled costs memory on each director for all connections in the pool.
 
-                      Sync messages are neither encrypted nor authenticated. A host that spoofs a director's
-                      address can redirect a connection to any real server of the VIP. The guard drops messages
-                      from other addresses; without it, any host on the L2 network is trusted. On an untrusted
-                      network, use Disabled or a dedicated interface.
+                      Sync messages are neither encrypted nor authenticated. A host that spoofs a director's address can redirect a connection to any real server of the VIP. The guard drops messages from other addresses; without it, any host on the L2 network is trusted. On an untrusted network, use Disabled or a dedicated interface.
                     enum:
                     - Enabled
                     - Disabled
@@ -897,17 +810,14 @@ spec:
                   port:
                     default: 8848
                     description: |-
-                      port is the UDP port for sync messages. Defaults to 8848. If the sysctl
-                      net.ipv4.vs.sync_ports is greater than 1, that many consecutive ports are used.
+                      port is the UDP port for sync messages. Defaults to 8848. If the sysctl net.ipv4.vs.sync_ports is greater than 1, that many consecutive ports are used.
                     format: int32
                     maximum: 65535
                     minimum: 1
                     type: integer
                   syncID:
                     description: |-
-                      syncID distinguishes pools that use the same multicast group and port. With 0, directors
-                      accept connections from any pool. Defaults to a nonzero value derived from the pool's UID.
-                      Set it only if several pools have their guard disabled. The valid range is 0 to 255.
+                      syncID distinguishes pools that use the same multicast group and port. With 0, directors accept connections from any pool. Defaults to a nonzero value derived from the pool's UID. Set it only if several pools have their guard disabled. The valid range is 0 to 255.
                     format: int32
                     maximum: 255
                     minimum: 0
@@ -918,13 +828,10 @@ spec:
                 properties:
                   podNetworks:
                     description: |-
-                      podNetworks contain the addresses of all pods, such as 10.244.0.0/16. Connections to them are not translated,
-                      and a pod outside them cannot use egress.
+                      podNetworks contain the addresses of all pods, such as 10.244.0.0/16. Connections to them are not translated, and a pod outside them cannot use egress.
                     items:
                       description: |-
-                        AddressRange is a set of addresses of one family: a single address ("192.168.11.200"), an
-                        inclusive range ("192.168.11.200-192.168.11.220") or a CIDR ("192.168.11.0/24"). A range whose
-                        end precedes its start is empty.
+                        AddressRange is a set of addresses of one family: a single address ("192.168.11.200"), an inclusive range ("192.168.11.200-192.168.11.220") or a CIDR ("192.168.11.0/24"). A range whose end precedes its start is empty.
                       maxLength: 91
                       minLength: 2
                       type: string
@@ -956,17 +863,12 @@ spec:
               election:
                 default: {}
                 description: |-
-                  election configures how the active director of each VIP group is elected. The active director
-                  holds the Lease POOL-GROUP, such as default-0, in the operator's namespace.
+                  election configures how the active director of each VIP group is elected. The active director holds the Lease POOL-GROUP, such as default-0, in the operator's namespace.
                 properties:
                   groups:
                     default: 1
                     description: |-
-                      groups is the number of groups into which the pool's VIPs are divided. Each group has one
-                      active director, and directors of equal priority share the groups evenly. Consecutive
-                      addresses fall into different groups. To use all directors, set it to about twice their
-                      number. Each group needs its own Lease. Defaults to 1. It is immutable, because all directors
-                      must agree on each VIP's group. The valid range is 1 to 32.
+                      groups is the number of groups into which the pool's VIPs are divided. Each group has one active director, and directors of equal priority share the groups evenly. Consecutive addresses fall into different groups. To use all directors, set it to about twice their number. Each group needs its own Lease. Defaults to 1. It is immutable, because all directors must agree on each VIP's group. The valid range is 1 to 32.
                     format: int32
                     maximum: 32
                     minimum: 1
@@ -974,10 +876,7 @@ spec:
                   leaseDuration:
                     default: 3s
                     description: |-
-                      leaseDuration is how long a Lease is valid after a renewal, in whole seconds. Defaults to 3s.
-                      The holder renews it every third of this time. While the API server is slow, directors extend
-                      the Lease to six times its latency, up to 30s. It is the failover time if only the director
-                      process dies or gossip is blocked; a dead node is replaced sooner. The valid range is 2s to 60s.
+                      leaseDuration is how long a Lease is valid after a renewal, in whole seconds. Defaults to 3s. The holder renews it every third of this time. While the API server is slow, directors extend the Lease to six times its latency, up to 30s. It is the failover time if only the director process dies or gossip is blocked; a dead node is replaced sooner. The valid range is 2s to 60s.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -989,16 +888,11 @@ spec:
                   preemption:
                     default: {}
                     description: |-
-                      preemption determines whether a director takes VIPs from a healthy director that has a lower
-                      priority or more groups.
+                      preemption determines whether a director takes VIPs from a healthy director that has a lower priority or more groups.
                     properties:
                       delay:
                         description: |-
-                          delay is how long a director must be ready before it preempts another (keepalived:
-                          preempt_delay). It keeps an unstable node from repeatedly taking the VIPs. Defaults to 30s
-                          with connection sync and 5s without. With connection sync, a newly started node also ranks
-                          last until it has received the open connections, or for this long if the active director cannot
-                          transfer them. The valid range is 0s to 1h.
+                          delay is how long a director must be ready before it preempts another (keepalived: preempt_delay). It keeps an unstable node from repeatedly taking the VIPs. Defaults to 30s with connection sync and 5s without. With connection sync, a newly started node also ranks last until it has received the open connections, or for this long if the active director cannot transfer them. The valid range is 0s to 1h.
                         maxLength: 32
                         pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                         type: string
@@ -1009,9 +903,7 @@ spec:
                       policy:
                         default: HigherPriority
                         description: |-
-                          policy is HigherPriority, the default, or Never (keepalived: nopreempt). With Never, the
-                          active director stays active regardless of priority, and a returning director gets no groups
-                          until another director fails.
+                          policy is HigherPriority, the default, or Never (keepalived: nopreempt). With Never, the active director stays active regardless of priority, and a returning director gets no groups until another director fails.
                         enum:
                         - HigherPriority
                         - Never
@@ -1019,9 +911,7 @@ spec:
                     type: object
                   priorities:
                     description: |-
-                      priorities assigns priorities to directors by node label. The first matching entry applies,
-                      and other nodes have priority 0. As in VRRP, the eligible director with the highest priority
-                      becomes active. Among equals, the active director stays active, except to balance groups.
+                      priorities assigns priorities to directors by node label. The first matching entry applies, and other nodes have priority 0. As in VRRP, the eligible director with the highest priority becomes active. Among equals, the active director stays active, except to balance groups.
                     items:
                       description: NodePriority assigns a priority to the directors
                         on a set of nodes.
@@ -1034,8 +924,7 @@ spec:
                                 requirements. The requirements are ANDed.
                               items:
                                 description: |-
-                                  A label selector requirement is a selector that contains values, a key, and an operator that
-                                  relates the key and values.
+                                  A label selector requirement is a selector that contains values, a key, and an operator that relates the key and values.
                                 properties:
                                   key:
                                     description: key is the label key that the selector
@@ -1043,15 +932,11 @@ spec:
                                     type: string
                                   operator:
                                     description: |-
-                                      operator represents a key's relationship to a set of values.
-                                      Valid operators are In, NotIn, Exists and DoesNotExist.
+                                      operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
                                     type: string
                                   values:
                                     description: |-
-                                      values is an array of string values. If the operator is In or NotIn,
-                                      the values array must be non-empty. If the operator is Exists or DoesNotExist,
-                                      the values array must be empty. This array is replaced during a strategic
-                                      merge patch.
+                                      values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                                     items:
                                       type: string
                                     type: array
@@ -1066,16 +951,13 @@ spec:
                               additionalProperties:
                                 type: string
                               description: |-
-                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
-                                map is equivalent to an element of matchExpressions, whose key field is "key", the
-                                operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
                               type: object
                           type: object
                           x-kubernetes-map-type: atomic
                         priority:
                           description: |-
-                            priority is the priority of the directors on these nodes. Higher values are preferred. The
-                            valid range is 0 to 1000.
+                            priority is the priority of the directors on these nodes. Higher values are preferred. The valid range is 0 to 1000.
                           format: int32
                           maximum: 1000
                           minimum: 0
@@ -1094,17 +976,14 @@ spec:
                     ? oldSelf.groups : 1)'
               gateways:
                 description: |-
-                  gateways are the addresses through which real servers reply with the forwarding method NAT.
-                  The active director announces each one on the interface whose network contains it. Without a
-                  gateway, NAT requires nat.clientAddress Masqueraded.
+                  gateways are the addresses through which real servers reply with the forwarding method NAT. The active director announces each one on the interface whose network contains it. Without a gateway, NAT requires nat.clientAddress Masqueraded.
                 items:
                   description: Gateway is a router address for real servers, which
                     moves with the VIPs.
                   properties:
                     address:
                       description: |-
-                        address is an unused address on a network of the directors. It answers ping, but accepts no
-                        connections and cannot be a VIP.
+                        address is an unused address on a network of the directors. It answers ping, but accepts no connections and cannot be a VIP.
                       maxLength: 45
                       minLength: 2
                       type: string
@@ -1133,10 +1012,7 @@ spec:
                 properties:
                   heartbeatInterval:
                     description: |-
-                      heartbeatInterval is the time between an active director's heartbeats. If it is set, the
-                      director is replaced after 2.5 intervals of silence, unless its node answers ARP or NDP. A
-                      pause of the node or its network of 1.5 intervals can then cause a takeover. If it is unset,
-                      heartbeats are 50ms apart, and probeInterval determines the silence. The valid range is 10ms to 1s.
+                      heartbeatInterval is the time between an active director's heartbeats. If it is set, the director is replaced after 2.5 intervals of silence, unless its node answers ARP or NDP. A pause of the node or its network of 1.5 intervals can then cause a takeover. If it is unset, heartbeats are 50ms apart, and probeInterval determines the silence. The valid range is 10ms to 1s.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -1147,9 +1023,7 @@ spec:
                   port:
                     default: 7956
                     description: |-
-                      port is the TCP and UDP port for gossip. It must be open between all directors. Defaults to
-                      7956. During a change, directors cannot reach peers that still use the old port. The valid
-                      range is 1024 to 65535.
+                      port is the TCP and UDP port for gossip. It must be open between all directors. Defaults to 7956. During a change, directors cannot reach peers that still use the old port. The valid range is 1024 to 65535.
                     format: int32
                     maximum: 65535
                     minimum: 1024
@@ -1157,11 +1031,7 @@ spec:
                   probeInterval:
                     default: 100ms
                     description: |-
-                      probeInterval is the time between liveness probes. Defaults to 100ms. A peer is declared dead
-                      after about four intervals, and at least 300ms. An active director is replaced if it is
-                      silent for 1.75 intervals, and at least 175ms, and its node does not answer ARP or NDP during
-                      the last 100ms of that time. Increase the interval on lossy networks, or if nodes pause, as
-                      virtual machines do during live migration. The valid range is 50ms to 1s.
+                      probeInterval is the time between liveness probes. Defaults to 100ms. A peer is declared dead after about four intervals, and at least 300ms. An active director is replaced if it is silent for 1.75 intervals, and at least 175ms, and its node does not answer ARP or NDP during the last 100ms of that time. Increase the interval on lossy networks, or if nodes pause, as virtual machines do during live migration. The valid range is 50ms to 1s.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -1173,20 +1043,14 @@ spec:
               guard:
                 default: Enabled
                 description: |-
-                  guard controls the directors' nftables table. With Enabled, the default, packets for VIPs
-                  bypass the NAT rules and connection tracking of kube-proxy and the network plugin, and
-                  packets for unconfigured ports are dropped. Use Disabled only on nodes without such rules. It
-                  rules out sourceRanges, deniedSources, the forwarding methods Node and NAT, port ranges,
-                  passive detection, egress, and directors as real servers.
+                  guard controls the directors' nftables table. With Enabled, the default, packets for VIPs bypass the NAT rules and connection tracking of kube-proxy and the network plugin, and packets for unconfigured ports are dropped. Use Disabled only on nodes without such rules. It rules out sourceRanges, deniedSources, the forwarding methods Node and NAT, port ranges, passive detection, egress, and directors as real servers.
                 enum:
                 - Enabled
                 - Disabled
                 type: string
               interface:
                 description: |-
-                  interface is the network interface on which all VIPs are announced. If omitted, each VIP is
-                  announced on the interface whose network contains it and the start of an allowed range. Other
-                  VIPs use the interface of the first such range.
+                  interface is the network interface on which all VIPs are announced. If omitted, each VIP is announced on the interface whose network contains it and the start of an allowed range. Other VIPs use the interface of the first such range.
                 properties:
                   name:
                     description: name is the name of the interface. It must be the
@@ -1208,20 +1072,13 @@ spec:
                 properties:
                   maxEntries:
                     description: |-
-                      maxEntries is the number of IPVS entries above which each director refuses new connections to the ports that
-                      have the most. Open connections and other ports are not affected. An entry is a connection, a UDP flow or a
-                      persistence template, and takes about 310 bytes. Defaults to the number that fits into a quarter of the
-                      smallest director's memory. With 0, a flood can exhaust the memory of all directors.
+                      maxEntries is the number of IPVS entries above which each director refuses new connections to the ports that have the most. Open connections and other ports are not affected. An entry is a connection, a UDP flow or a persistence template, and takes about 310 bytes. Defaults to the number that fits into a quarter of the smallest director's memory. With 0, a flood can exhaust the memory of all directors.
                     format: int32
                     minimum: 0
                     type: integer
                   persistenceAtZeroWeight:
                     description: |-
-                      persistenceAtZeroWeight determines where the next connection of a persistent client goes if its real
-                      server has weight 0. With Move, the default, it goes to another server. With Keep, it goes to the same
-                      server until persistence.timeout expires, as with Linux's default of expire_quiescent_template. Keep
-                      applies to every server at weight 0: one that is drained, but also one that has failed and is quiesced
-                      or ejected, so its persistent clients keep failing.
+                      persistenceAtZeroWeight determines where the next connection of a persistent client goes if its real server has weight 0. With Move, the default, it goes to another server. With Keep, it goes to the same server until persistence.timeout expires, as with Linux's default of expire_quiescent_template. Keep applies to every server at weight 0: one that is drained, but also one that has failed and is quiesced or ejected, so its persistent clients keep failing.
                     enum:
                     - Move
                     - Keep
@@ -1229,8 +1086,7 @@ spec:
                   tcpFinTimeout:
                     default: 2m
                     description: |-
-                      tcpFinTimeout is the timeout of a TCP connection after the client has sent a FIN, in whole
-                      seconds. Defaults to 2m. The valid range is 1s to 744h.
+                      tcpFinTimeout is the timeout of a TCP connection after the client has sent a FIN, in whole seconds. Defaults to 2m. The valid range is 1s to 744h.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -1242,8 +1098,7 @@ spec:
                   tcpTimeout:
                     default: 3h
                     description: |-
-                      tcpTimeout is the idle timeout of an established TCP connection, in whole seconds. Defaults
-                      to 3h, which outlasts the 2h before Linux sends its first keepalive. The valid range is 1s to 744h.
+                      tcpTimeout is the idle timeout of an established TCP connection, in whole seconds. Defaults to 3h, which outlasts the 2h before Linux sends its first keepalive. The valid range is 1s to 744h.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -1255,8 +1110,7 @@ spec:
                   udpTimeout:
                     default: 5m
                     description: |-
-                      udpTimeout is how long a UDP client stays with its real server after its last datagram, in
-                      whole seconds. Defaults to 5m. The valid range is 1s to 744h.
+                      udpTimeout is how long a UDP client stays with its real server after its last datagram, in whole seconds. Defaults to 5m. The valid range is 1s to 744h.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -1268,16 +1122,14 @@ spec:
                 type: object
               nodeSelector:
                 description: |-
-                  nodeSelector selects the pool's nodes among those that run a director. An empty selector
-                  selects all of them. A node that several pools select belongs to the oldest pool.
+                  nodeSelector selects the pool's nodes among those that run a director. An empty selector selects all of them. A node that several pools select belongs to the oldest pool.
                 properties:
                   matchExpressions:
                     description: matchExpressions is a list of label selector requirements.
                       The requirements are ANDed.
                     items:
                       description: |-
-                        A label selector requirement is a selector that contains values, a key, and an operator that
-                        relates the key and values.
+                        A label selector requirement is a selector that contains values, a key, and an operator that relates the key and values.
                       properties:
                         key:
                           description: key is the label key that the selector applies
@@ -1285,15 +1137,11 @@ spec:
                           type: string
                         operator:
                           description: |-
-                            operator represents a key's relationship to a set of values.
-                            Valid operators are In, NotIn, Exists and DoesNotExist.
+                            operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
                           type: string
                         values:
                           description: |-
-                            values is an array of string values. If the operator is In or NotIn,
-                            the values array must be non-empty. If the operator is Exists or DoesNotExist,
-                            the values array must be empty. This array is replaced during a strategic
-                            merge patch.
+                            values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
                           items:
                             type: string
                           type: array
@@ -1308,29 +1156,24 @@ spec:
                     additionalProperties:
                       type: string
                     description: |-
-                      matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
-                      map is equivalent to an element of matchExpressions, whose key field is "key", the
-                      operator is "In", and the values array contains only "value". The requirements are ANDed.
+                      matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
                     type: object
                 type: object
                 x-kubernetes-map-type: atomic
               notify:
                 description: |-
-                  notify configures a webhook for events and role changes. It replaces keepalived's notify_*,
-                  quorum_up and quorum_down scripts. If omitted, no notifications are sent.
+                  notify configures a webhook for events and role changes. It replaces keepalived's notify_*, quorum_up and quorum_down scripts. If omitted, no notifications are sent.
                 properties:
                   activeServers:
                     description: |-
-                      activeServers set to Enabled adds a message with the reason ActiveServerChanged when a floating address
-                      moves to another server. The previous server may still be running. Defaults to Disabled.
+                      activeServers set to Enabled adds a message with the reason ActiveServerChanged when a floating address moves to another server. The previous server may still be running. Defaults to Disabled.
                     enum:
                     - Enabled
                     - Disabled
                     type: string
                   stateInterval:
                     description: |-
-                      stateInterval is the time between each director's messages with the reason CurrentState, from which a
-                      receiver can recover what it has missed. By default there are none. The valid range is 5s to 1h.
+                      stateInterval is the time between each director's messages with the reason CurrentState, from which a receiver can recover what it has missed. By default there are none. The valid range is 5s to 1h.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(s|m|h))+$
                     type: string
@@ -1340,9 +1183,7 @@ spec:
                         duration('1h')
                   url:
                     description: |-
-                      url receives a POST request with a JSON body for each event of a VirtualServer or Director,
-                      and for each role change. Example: http://10.0.0.9:8080/lvs. Delivery is asynchronous, with 5
-                      attempts of up to 5s each. Messages are dropped when more than 256 are queued.
+                      url receives a POST request with a JSON body for each event of a VirtualServer or Director, and for each role change. Example: http://10.0.0.9:8080/lvs. Delivery is asynchronous, with 5 attempts of up to 5s each. Messages are dropped when more than 256 are queued.
                     maxLength: 1024
                     minLength: 8
                     type: string
@@ -1355,9 +1196,7 @@ spec:
                 type: object
               passiveDetection:
                 description: |-
-                  passiveDetection applies to the pool's VirtualServers that do not set their own. With Enabled,
-                  the default, a real server whose new TCP connections fail is taken out of service within about
-                  a second, before its health checks fail. It requires the guard.
+                  passiveDetection applies to the pool's VirtualServers that do not set their own. With Enabled, the default, a real server whose new TCP connections fail is taken out of service within about a second, before its health checks fail. It requires the guard.
                 enum:
                 - Enabled
                 - Disabled

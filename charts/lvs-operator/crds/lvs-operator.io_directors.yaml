@@ -8,6 +8,8 @@ metadata:
 spec:
   group: lvs-operator.io
   names:
+    categories:
+    - lvs
     kind: Director
     listKind: DirectorList
     plural: directors
@@ -60,23 +62,15 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          Director reports the state of the director on one node. That director creates and updates it. It
-          has the node's name and is deleted with the node.
+          Director reports the state of the director on one node. That director creates and updates it. It has the node's name and is deleted with the node.
         properties:
           apiVersion:
             description: |-
-              APIVersion defines the versioned schema of this representation of an object.
-              Servers should convert recognized schemas to the latest internal value, and
-              may reject unrecognized values.
-              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+              APIVersion defines the versioned schema of this representation of an object. Servers should convert recognized schemas to the latest internal value, and may reject unrecognized values. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
             type: string
           kind:
             description: |-
-              Kind is a string value representing the REST resource this object represents.
-              Servers may infer this from the endpoint the client submits requests to.
-              Cannot be updated.
-              In CamelCase.
-              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+              Kind is a string value representing the REST resource this object represents. Servers may infer this from the endpoint the client submits requests to. Cannot be updated. In CamelCase. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
             type: string
           metadata:
             type: object
@@ -112,8 +106,7 @@ spec:
                 type: string
               addresses:
                 description: |-
-                  addresses are up to 64 addresses of the node's interfaces, with prefix lengths, such as
-                  192.168.11.31/24. VIPs, loopback addresses and link-local addresses are omitted.
+                  addresses are up to 64 addresses of the node's interfaces, with prefix lengths, such as 192.168.11.31/24. VIPs, loopback addresses and link-local addresses are omitted.
                 items:
                   maxLength: 49
                   type: string
@@ -150,8 +143,7 @@ spec:
                       x-kubernetes-list-type: set
                     gracefulRestart:
                       description: |-
-                        gracefulRestart is Negotiated, or NotOffered if the router lacks the capability, so that a restart of the
-                        director removes its routes. It is empty unless the peer sets gracefulRestart and the session is established.
+                        gracefulRestart is Negotiated, or NotOffered if the router lacks the capability, so that a restart of the director removes its routes. It is empty unless the peer sets gracefulRestart and the session is established.
                       maxLength: 32
                       type: string
                     lastError:
@@ -188,18 +180,15 @@ spec:
                 x-kubernetes-list-type: atomic
               bootID:
                 description: |-
-                  bootID identifies the boot of the node during which this status was written, like nodeInfo.bootID of a Node.
-                  After a reboot, the status is outdated until this field has changed.
+                  bootID identifies the boot of the node during which this status was written, like nodeInfo.bootID of a Node. After a reboot, the status is outdated until this field has changed.
                 maxLength: 64
                 type: string
               capabilities:
                 description: |-
-                  capabilities are the behaviors that this director supports. Only ControlPlane depends on its
-                  settings. Version 0.9.0 disables the others unless every director lists them.
+                  capabilities are the behaviors that this director supports. Only ControlPlane depends on its settings. Version 0.9.0 disables the others unless every director lists them.
                 items:
                   description: |-
-                    Capability names a behavior of a director or an agent. Each lists its capabilities in its status,
-                    because version 0.9.0 reads them during a rolling update, and disables what is missing.
+                    Capability names a behavior of a director or an agent. Each lists its capabilities in its status, because version 0.9.0 reads them during a rolling update, and disables what is missing.
                   maxLength: 63
                   minLength: 1
                   type: string
@@ -208,41 +197,30 @@ spec:
                 x-kubernetes-list-type: set
               conditions:
                 description: |-
-                  conditions are Ready, Candidate, APIReachable, AddressConflict, AnnouncementsSeen,
-                  KernelAnswers, IPVSAvailable, FullyProgrammed, ConnectionsSynced and Alive, and where they apply
-                  EarlyTakeover, InterfacesReady, GatewaysReady, RoutesAdvertised, RoutePolicyEnforced and TablesMatch. The active director
-                  writes Alive for all directors. While Alive is False, the rest of the status is stale.
+                  conditions are Ready, Candidate, APIReachable, AddressConflict, AnnouncementsSeen, KernelAnswers, IPVSAvailable, FullyProgrammed, ConnectionsSynced and Alive, and where they apply EarlyTakeover, InterfacesReady, GatewaysReady, RoutesAdvertised, RoutePolicyEnforced and TablesMatch. The active director writes Alive for all directors. While Alive is False, the rest of the status is stale.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
                   properties:
                     lastTransitionTime:
                       description: |-
-                        lastTransitionTime is the last time the condition transitioned from one status to another.
-                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                        lastTransitionTime is the last time the condition transitioned from one status to another. This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
                       type: string
                     message:
                       description: |-
-                        message is a human readable message indicating details about the transition.
-                        This may be an empty string.
+                        message is a human readable message indicating details about the transition. This may be an empty string.
                       maxLength: 32768
                       type: string
                     observedGeneration:
                       description: |-
-                        observedGeneration represents the .metadata.generation that the condition was set based upon.
-                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
-                        with respect to the current state of the instance.
+                        observedGeneration represents the .metadata.generation that the condition was set based upon. For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date with respect to the current state of the instance.
                       format: int64
                       minimum: 0
                       type: integer
                     reason:
                       description: |-
-                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
-                        Producers of specific condition types may define expected values and meanings for this field,
-                        and whether the values are considered a guaranteed API.
-                        The value should be a CamelCase string.
-                        This field may not be empty.
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition. Producers of specific condition types may define expected values and meanings for this field, and whether the values are considered a guaranteed API. The value should be a CamelCase string. This field may not be empty.
                       maxLength: 1024
                       minLength: 1
                       pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
@@ -273,8 +251,7 @@ spec:
                 x-kubernetes-list-type: map
               conflictingAddresses:
                 description: |-
-                  conflictingAddresses are up to 64 announced VIPs for which a host outside the pool also answers.
-                  Some clients reach that host instead. The condition AddressConflict names its MAC address.
+                  conflictingAddresses are up to 64 announced VIPs for which a host outside the pool also answers. Some clients reach that host instead. The condition AddressConflict names its MAC address.
                 items:
                   maxLength: 45
                   type: string
@@ -283,8 +260,7 @@ spec:
                 x-kubernetes-list-type: atomic
               connectionTableSize:
                 description: |-
-                  connectionTableSize is the maximum number of buckets in the IPVS connection table. Since
-                  Linux 7.1, the table grows to this size on demand.
+                  connectionTableSize is the maximum number of buckets in the IPVS connection table. Since Linux 7.1, the table grows to this size on demand.
                 format: int64
                 minimum: 0
                 type: integer
@@ -317,14 +293,12 @@ spec:
                 properties:
                   active:
                     description: |-
-                      active is the number of active groups out of all groups, such as "1/1 groups". It is stale
-                      while the Alive condition is False.
+                      active is the number of active groups out of all groups, such as "1/1 groups". It is stale while the Alive condition is False.
                     maxLength: 32
                     type: string
                   state:
                     description: |-
-                      state is Active, Standby or Down. The first two are followed by ",NotReady" unless the director is ready and a
-                      candidate. The writer of the Alive condition writes it, so it is stale only while no director of the pool runs.
+                      state is Active, Standby or Down. The first two are followed by ",NotReady" unless the director is ready and a candidate. The writer of the Alive condition writes it, so it is stale only while no director of the pool runs.
                     maxLength: 32
                     type: string
                 type: object
@@ -337,8 +311,7 @@ spec:
                   properties:
                     epoch:
                       description: |-
-                        epoch increases each time that the group changes its active director. If two directors report
-                        the same group, the higher epoch is current.
+                        epoch increases each time that the group changes its active director. If two directors report the same group, the higher epoch is current.
                       format: int64
                       minimum: 0
                       type: integer
@@ -376,9 +349,7 @@ spec:
                 type: string
               kubeProxyMode:
                 description: |-
-                  kubeProxyMode is the mode of kube-proxy on the node. If any director reports ipvs, all
-                  directors in the pool identify their IPVS services by firewall mark, so that kube-proxy does
-                  not delete them. It is empty if kube-proxy is absent or uses iptables-legacy.
+                  kubeProxyMode is the mode of kube-proxy on the node. If any director reports ipvs, all directors in the pool identify their IPVS services by firewall mark, so that kube-proxy does not delete them. It is empty if kube-proxy is absent or uses iptables-legacy.
                 enum:
                 - ipvs
                 - iptables
@@ -412,8 +383,7 @@ spec:
                 type: string
               missingModules:
                 description: |-
-                  missingModules are the kernel modules that the node lacks, with the affected features. The
-                  director checks again every 30 seconds, so it needs no restart after a module is loaded.
+                  missingModules are the kernel modules that the node lacks, with the affected features. The director checks again every 30 seconds, so it needs no restart after a module is loaded.
                 items:
                   description: MissingModule is a kernel module or build option that
                     a node lacks.
@@ -426,8 +396,7 @@ spec:
                       type: string
                     name:
                       description: |-
-                        name is the module name, such as nft_socket, or the build option, such as
-                        CONFIG_IP_VS_PROTO_SCTP.
+                        name is the module name, such as nft_socket, or the build option, such as CONFIG_IP_VS_PROTO_SCTP.
                       maxLength: 64
                       minLength: 1
                       type: string
@@ -442,8 +411,7 @@ spec:
                 x-kubernetes-list-type: map
               occupiedAddresses:
                 description: |-
-                  occupiedAddresses are up to 64 new VIPs, sorted, that the director has not programmed because
-                  another host answers for them. The manager assigns a different address to a new Service.
+                  occupiedAddresses are up to 64 new VIPs, sorted, that the director has not programmed because another host answers for them. The manager assigns a different address to a new Service.
                 items:
                   maxLength: 45
                   type: string
@@ -468,8 +436,7 @@ spec:
                   properties:
                     addresses:
                       description: |-
-                        addresses are the node's addresses in the networks that the DirectorPool uses on this
-                        interface, with prefix lengths. They stay listed while the interface is down.
+                        addresses are the node's addresses in the networks that the DirectorPool uses on this interface, with prefix lengths. They stay listed while the interface is down.
                       items:
                         maxLength: 49
                         type: string
@@ -488,8 +455,7 @@ spec:
                       type: string
                     unnumberedNetworks:
                       description: |-
-                        unnumberedNetworks are the networks that the DirectorPool uses on this interface, and to which
-                        the node has only a link route, such as 192.168.30.0/24.
+                        unnumberedNetworks are the networks that the DirectorPool uses on this interface, and to which the node has only a link route, such as 192.168.30.0/24.
                       items:
                         maxLength: 49
                         type: string
@@ -504,14 +470,12 @@ spec:
                 x-kubernetes-list-type: atomic
               syncAddress:
                 description: |-
-                  syncAddress is the source address of this director's connection sync messages. Peers accept
-                  these messages only from this address. It is empty if connection sync is disabled or has failed.
+                  syncAddress is the source address of this director's connection sync messages. Peers accept these messages only from this address. It is empty if connection sync is disabled or has failed.
                 maxLength: 45
                 type: string
               syncPorts:
                 description: |-
-                  syncPorts is the number of UDP ports that this director's sync daemons use, from the sysctl
-                  net.ipv4.vs.sync_ports.
+                  syncPorts is the number of UDP ports that this director's sync daemons use, from the sysctl net.ipv4.vs.sync_ports.
                 format: int32
                 maximum: 64
                 minimum: 1
