@@ -28,6 +28,8 @@ type waiter struct {
 	// shown is the last progress message, and named the last one that was followed by connections.
 	shown, named string
 	nextListing  time.Time
+	// remaining is from the last poll, which can contradict a listing that started earlier.
+	remaining drain.Remaining
 	// running delivers the listing that is in progress, or is nil. The polls continue meanwhile, because a large table takes seconds.
 	running chan listing
 	// warned has the gaps of earlier listings. canList means that the last one was complete, which --idle needs.
@@ -85,6 +87,7 @@ func (w *waiter) poll(ctx context.Context) (done bool, err error) {
 		printLine(w.stderr, "%s", progress)
 		w.warn(view.Gaps)
 	}
+	w.remaining = w.subject.Remaining(view)
 	needsListing := w.options.drained && (w.options.idle > 0 || w.named != w.shown)
 	if !done && needsListing && w.running == nil && !time.Now().Before(w.nextListing) {
 		w.startListing(ctx, state, view)
@@ -93,7 +96,7 @@ func (w *waiter) poll(ctx context.Context) (done bool, err error) {
 }
 
 func (w *waiter) startListing(ctx context.Context, state *cluster.State, view *overview.Overview) {
-	remaining := w.subject.Remaining(view)
+	remaining := w.remaining
 	if len(remaining.Selections) == 0 {
 		return
 	}
@@ -126,6 +129,7 @@ func (w *waiter) await(ctx context.Context, isLast bool) (silent bool, err error
 		case <-nextPoll:
 			return false, nil
 		case l := <-w.running:
+			l.silent = l.silent && w.remaining.AreSilent(&l.Connections, w.options.idle)
 			w.running, w.nextListing, silent = nil, time.Now().Add(listPause+listPauseFactor*l.took), l.silent
 			w.show(&l)
 		}

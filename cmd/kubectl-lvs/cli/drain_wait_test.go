@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,4 +42,29 @@ func TestDrainNamesAnOlderDirectorOnlyOnce(t *testing.T) {
 	if strings.Count(messages, "older version") > 1 || strings.Contains(messages, "--idle") {
 		t.Errorf("want at most one warning, and no advice that these directors cannot follow:\n%s", messages)
 	}
+}
+
+func TestDrainDiscardsAListingThatALaterPollContradicts(t *testing.T) {
+	t.Parallel()
+	c := answering(telemetry.ConnectionsPath, listed(400), listed(400)).start(t, 2)
+	c.ports["realserver-node-1"][0].Servers[0].Traffic = &telemetry.Traffic{Active: 1}
+	port := &c.ports["director-lb-1"][0]
+	port.Servers = slices.Clone(port.Servers)
+	var isListing atomic.Bool
+	polls, release := 0, make(chan struct{})
+	c.beforeAnswer = func(pod, path string) {
+		if path == telemetry.ConnectionsPath {
+			isListing.Store(true)
+			select {
+			case <-release:
+			case <-t.Context().Done():
+			}
+		} else if pod == "director-lb-1" && isListing.Load() {
+			port.Servers[3].Weight = 1 // Someone has enabled the pod again.
+			if polls++; polls == 2 {
+				close(release)
+			}
+		}
+	}
+	c.wantRun(t, 1, "drain node/node-1 --wait --idle 5m --timeout 3s", "(?s)Waiting for the directors.*Timed out")
 }
