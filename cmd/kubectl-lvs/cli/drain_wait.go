@@ -141,7 +141,7 @@ func (w *waiter) await(ctx context.Context, isLast bool) (silent bool, err error
 func (w *waiter) show(l *listing) {
 	w.canList = !l.Incomplete
 	if l.silent {
-		printLine(w.stderr, "Ignoring the remaining connections, which have been silent for at least %s.", w.options.idle)
+		printLine(w.stderr, "Ignoring the remaining connections, which have been silent for at least %s or are no longer known to the directors.", w.options.idle)
 	}
 	if l.silent || w.named != l.progress {
 		w.named = l.progress

@@ -68,3 +68,11 @@ func TestDrainDiscardsAListingThatALaterPollContradicts(t *testing.T) {
 	}
 	c.wantRun(t, 1, "drain node/node-1 --wait --idle 5m --timeout 3s", "(?s)Waiting for the directors.*Timed out")
 }
+
+// An agent's conntrack entry outlasts the IPVS timeout, and also a takeover without connection sync.
+func TestDrainDoesNotClaimThatAnUnlistedConnectionIsSilent(t *testing.T) {
+	t.Parallel()
+	c := answering(telemetry.ConnectionsPath, listed(), listed()).start(t, 2)
+	c.ports["realserver-node-1"][0].Servers[0].Traffic = &telemetry.Traffic{Active: 1}
+	c.wantRun(t, 0, "drain node/node-1 --wait --idle 5m --timeout 0s", "silent for at least 5m0s or are no longer known to the directors")
+}

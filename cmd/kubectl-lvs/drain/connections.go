@@ -59,6 +59,7 @@ func (s *Subject) Remaining(o *overview.Overview) (r Remaining) {
 
 // AreSilent reports whether a listing of the Selections proves that all have been silent for a positive time. A listing can
 // miss a handshake, or an entry next to one that expires, so it must also have as many as the directors have counted.
+// The connections that only an agent counts pass as silent, because conntrack keeps those of vanished clients for days.
 func (r Remaining) AreSilent(list *telemetry.Connections, idle time.Duration) bool {
 	if idle <= 0 || len(r.Selections) == 0 || r.uncounted || list.Incomplete || list.Total < r.direct {
 		return false
