@@ -85,7 +85,7 @@ function renderCard(card) {
   replace(card.node, [
     view.el('div', 'title',
       view.el('h2', '', titleOf(port)),
-      isFailing(card) ? view.badge(port.problem ?? card.why.path.problem.cause, 'bad') : view.badge('Ready'),
+      isFailing(card) ? view.badge(port.problem ?? card.why.path.problem.cause, 'bad') : view.badge('Healthy'),
       view.el('span', '', `${port.namespace}/${port.virtualServer}`),
       view.el('span', 'muted', details.filter(Boolean).join(' · ')), view.el('span', 'actions', clientsButton(card), button)),
     view.graphs(port.traffic ? card.samples : []), panel?.card === card ? view.clients(panel.result) : view.el('div'),
@@ -102,7 +102,7 @@ function matches({port}, text) {
 function render() {
   const all = [...cards.values()];
   const failing = all.filter(isFailing).length;
-  byId('summary').replaceChildren(failing ? view.badge(`${failing} of ${all.length} ports failing`, 'bad') : `${all.length} of ${all.length} ports ready`);
+  byId('summary').replaceChildren(failing ? view.badge(`${failing} of ${all.length} ports failing`, 'bad') : `${all.length} of ${all.length} ports healthy`);
   const text = byId('filter').value.trim().toLowerCase();
   const matching = all.filter(card => matches(card, text)).sort((a, b) => isFailing(b) - isFailing(a));
   const shown = matching.slice(0, maxCards);

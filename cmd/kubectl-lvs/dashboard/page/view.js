@@ -24,7 +24,7 @@ function table(headings, rows) {
 }
 
 const colors = {
-  Active: 'good', Up: 'good', Ready: 'good', ok: 'good',
+  Active: 'good', Up: 'good', Healthy: 'good', ok: 'good',
   Down: 'bad', failed: 'bad',
   Draining: 'warn', Unknown: 'warn', unknown: 'warn',
 };
