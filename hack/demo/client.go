@@ -22,8 +22,21 @@ type loadClient struct {
 	summaries *json.Decoder
 }
 
+// chooseRate returns the number of connections a second that this machine sustains now.
+func chooseRate(ctx context.Context, guest rig.Guest) (int, error) {
+	text, err := guest.Output(ctx, guestProgram, "rate", vip)
+	if err != nil {
+		return 0, err
+	}
+	rate, err := strconv.Atoi(strings.TrimSpace(text))
+	if err != nil {
+		return 0, fmt.Errorf("reading the sustainable rate: %w", err)
+	}
+	return min(max(rate, minRate), maxRate), nil
+}
+
 // startClient starts the client. It runs until the guest stops.
-func startClient(ctx context.Context, guest rig.Guest) *loadClient {
+func startClient(ctx context.Context, guest rig.Guest, rate int) *loadClient {
 	stdin, requests := io.Pipe()
 	summaries, stdout := io.Pipe()
 	go func() {
@@ -53,5 +66,9 @@ func describe(sum load.Summary) string {
 		answers = append(answers, fmt.Sprintf("%s %d", server, count))
 	}
 	slices.Sort(answers)
-	return text + "; answered by " + strings.Join(answers, ", ")
+	text += "; answered by " + strings.Join(answers, ", ")
+	if sum.Late > 0 {
+		text += fmt.Sprintf(". This machine was overloaded, and delayed %d of the answers", sum.Late)
+	}
+	return text
 }

@@ -16,6 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/lvs-operator/lvs-operator/hack/demo/tally"
+	"github.com/lvs-operator/lvs-operator/hack/load"
 	"github.com/lvs-operator/lvs-operator/hack/rig"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 	"github.com/lvs-operator/lvs-operator/hack/waiting"
@@ -33,9 +35,24 @@ type step struct {
 	Step      string         `json:"step"`
 	Requests  int            `json:"requests"`
 	Failed    int            `json:"failed"`
+	Late      int            `json:"late"`
 	PerServer map[string]int `json:"perServer"`
 	OutageMs  int64          `json:"outageMs"`
 	title     string
+}
+
+// add counts the requests of one more period.
+func (s *step) add(sum load.Summary) {
+	s.Requests += sum.Requests
+	s.Failed += sum.Failed
+	s.Late += sum.Late
+	s.OutageMs = max(s.OutageMs, sum.Outage.Milliseconds())
+	if s.PerServer == nil {
+		s.PerServer = map[string]int{}
+	}
+	for server, count := range sum.PerServer {
+		s.PerServer[server] += count
+	}
 }
 
 // demo plays the events and prints their results.
@@ -48,6 +65,8 @@ type demo struct {
 	manifest      string
 	virtualServer types.NamespacedName
 	steps         []step
+	// between adds up the requests that belong to no event, such as those while a director starts again.
+	between step
 }
 
 // newDemo reads the VirtualServer from a Markdown page.
@@ -72,6 +91,8 @@ func (d *demo) play(ctx context.Context) error {
 			return fmt.Errorf("%w\n%s", err, d.logs(ctx))
 		}
 	}
+	d.between.Step, d.between.title = "between", "Between these events"
+	d.steps = append(d.steps, d.between)
 	d.title("What the client saw")
 	d.summary()
 	file := filepath.Clean(d.dir) + ".json"
@@ -110,8 +131,15 @@ func (d *demo) apply(ctx context.Context) error {
 
 func (d *demo) forward(ctx context.Context) error {
 	d.title("The director forwards by weight, 1 to 2")
-	d.printf("A client opens %d connections a second to %s, until the demo ends.", rate, vip)
-	d.client = startClient(ctx, d.rig.Guest)
+	rate, err := chooseRate(ctx, d.rig.Guest)
+	if err != nil {
+		return err
+	}
+	d.printf("A client opens %d connections a second to %s, until the demo ends.\n%s", rate, vip, tally.Rule)
+	if rate < maxRate {
+		d.printf("This machine is too slow or too busy for the usual %d connections a second, so expect longer outages too.", maxRate)
+	}
+	d.client = startClient(ctx, d.rig.Guest, rate)
 	return d.event(ctx, "forwarding", "Forwarding by weight", func() error { return waiting.For(ctx, steadyPeriod) })
 }
 
@@ -183,10 +211,11 @@ func (d *demo) cutPower(ctx context.Context) error {
 
 // event runs an action and prints what the client saw meanwhile.
 func (d *demo) event(ctx context.Context, name, title string, action func() error) error {
-	// Discard the requests that preceded the event.
-	if _, err := d.client.summary(); err != nil {
+	before, err := d.client.summary()
+	if err != nil {
 		return err
 	}
+	d.between.add(before)
 	if err := action(); err != nil {
 		return err
 	}
@@ -198,9 +227,9 @@ func (d *demo) event(ctx context.Context, name, title string, action func() erro
 		return err
 	}
 	d.printf("The client saw %s.\n", describe(sum))
-	d.steps = append(d.steps, step{
-		Step: name, Requests: sum.Requests, Failed: sum.Failed, PerServer: sum.PerServer, OutageMs: sum.Outage.Milliseconds(), title: title,
-	})
+	during := step{Step: name, title: title}
+	during.add(sum)
+	d.steps = append(d.steps, during)
 	return nil
 }
 
@@ -224,10 +253,17 @@ func (d *demo) kubectl(ctx context.Context, args ...string) error {
 func (d *demo) summary() {
 	table := tabwriter.NewWriter(d.out, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(table, "EVENT\tREQUESTS\tFAILED\tLONGEST OUTAGE")
+	late := 0
 	for _, one := range d.steps {
-		fmt.Fprintf(table, "%s\t%d\t%d\t%d ms\n", one.title, one.Requests, one.Failed, one.OutageMs)
+		late += one.Late
+		fmt.Fprintf(table, "%s\t%d\t%d\t%d ms", one.title, one.Requests, one.Failed, one.OutageMs)
+		if one.Late > 0 {
+			fmt.Fprint(table, " (machine overloaded)")
+		}
+		fmt.Fprintln(table)
 	}
 	_ = table.Flush()
+	fmt.Fprint(d.out, tally.Overload(late))
 }
 
 func (d *demo) write(file string) error {

@@ -24,8 +24,8 @@ const (
 	examplePage = "docs/guides/virtual-servers.md"
 	// vip is the address of that VirtualServer.
 	vip = "192.168.11.200"
-	// rate is the number of connections a second. All hosts share two CPUs, which are often emulated.
-	rate = 20
+	// minRate and maxRate bound the number of connections a second. All hosts share two CPUs, which are often emulated.
+	minRate, maxRate = 5, 20
 	// preemptionDelay is how long a restarted director synchronizes connections before it may take over.
 	preemptionDelay = 2 * time.Second
 

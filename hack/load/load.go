@@ -10,8 +10,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -42,6 +44,10 @@ type Options struct {
 // packet fails the request.
 const Timeout = 900 * time.Millisecond
 
+// EmulationStall is the MaxStall for a machine that may withhold CPU time from its guests. A lost
+// packet still fails its request.
+const EmulationStall = 5 * time.Second
+
 // Result is the outcome of one request on a new connection.
 type Result struct {
 	Start time.Time
@@ -50,6 +56,8 @@ type Result struct {
 	Server string
 	// Err is set if no complete response arrived in time.
 	Err error
+	// Late is set if the response arrived after the timeout, and MaxStall excused that.
+	Late bool
 }
 
 // Recorder runs requests and keeps their results. It is safe for concurrent use.
@@ -58,6 +66,8 @@ type Recorder struct {
 
 	mu      sync.Mutex
 	results []Result
+	// pending has a channel for each running request, which is closed when its result is recorded.
+	pending map[chan struct{}]struct{}
 }
 
 // Start sends requests until ctx is canceled. The wait function returns when all of them have
@@ -80,8 +90,27 @@ func Start(ctx context.Context, options Options) (r *Recorder, wait func()) {
 	return r, running.Wait
 }
 
+// begin registers a request. It reads the clock under the lock, so that Await misses no request that
+// started before its call.
+func (r *Recorder) begin() (start time.Time, record func(Result)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.pending == nil {
+		r.pending = map[chan struct{}]struct{}{}
+	}
+	recorded := make(chan struct{})
+	r.pending[recorded] = struct{}{}
+	return time.Now(), func(result Result) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.results = append(r.results, result)
+		delete(r.pending, recorded)
+		close(recorded)
+	}
+}
+
 func (r *Recorder) request(ctx context.Context) {
-	start := time.Now()
+	start, record := r.begin()
 	deadline := start.Add(cmp.Or(r.options.Timeout, Timeout))
 	ctx, done := context.WithDeadline(ctx, deadline.Add(r.options.MaxStall))
 	defer done()
@@ -92,9 +121,8 @@ func (r *Recorder) request(ctx context.Context) {
 		result.Server, result.Err = requestHTTP(ctx, r.options, deadline)
 	}
 	result.Took = time.Since(start)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.results = append(r.results, result)
+	result.Late = result.Err == nil && r.options.MaxStall > 0 && start.Add(result.Took).After(deadline)
+	record(result)
 }
 
 func requestHTTP(ctx context.Context, options Options, deadline time.Time) (string, error) {
@@ -163,6 +191,18 @@ func (r *Recorder) Results(from, to time.Time) []Result {
 		}
 	}
 	return sorted(results)
+}
+
+// Await is Results after the running requests have completed or timed out. Lost requests complete
+// last, so a summary of Results can omit them while the recorder runs.
+func (r *Recorder) Await(from, to time.Time) []Result {
+	r.mu.Lock()
+	pending := slices.Collect(maps.Keys(r.pending))
+	r.mu.Unlock()
+	for _, recorded := range pending {
+		<-recorded
+	}
+	return r.Results(from, to)
 }
 
 // SerialClient sends one request at a time, so that only the scheduler determines which server

@@ -13,6 +13,8 @@ type Summary struct {
 	Requests, Failed int
 	// Reset counts the failed requests whose connection was reset.
 	Reset int
+	// Late counts the answered requests that MaxStall excused.
+	Late int
 	// PerServer counts the answers of each real server.
 	PerServer map[string]int
 	// Outage is the longest time from the start of a failed request to the start of the next
@@ -34,6 +36,9 @@ func Summarize(results []Result) Summary {
 	for _, result := range results {
 		if result.Err == nil {
 			s.PerServer[result.Server]++
+			if result.Late {
+				s.Late++
+			}
 			if !down.IsZero() {
 				s.Outage, s.Failing = max(s.Outage, result.Start.Sub(down)), result.Start.Sub(first)
 			}

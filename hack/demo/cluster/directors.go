@@ -97,5 +97,5 @@ func (s *stage) awaitHolders(ctx context.Context, name string, from time.Time, n
 	if err := waiting.For(ctx, settleTime); err != nil {
 		return step{}, err
 	}
-	return s.summary(ctx, name, from)
+	return s.summary(name, from), nil
 }

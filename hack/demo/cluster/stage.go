@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/hack/demo/tally"
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
 	"github.com/lvs-operator/lvs-operator/hack/lab/api"
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
@@ -42,6 +43,7 @@ type step struct {
 	Step            string         `json:"step"`
 	Requests        int            `json:"requests"`
 	Failed          int            `json:"failed"`
+	Late            int            `json:"late"`
 	PerServer       map[string]int `json:"perServer"`
 	OutageMs        int64          `json:"outageMs"`
 	TakenOutAfterMs *int64         `json:"takenOutAfterMs,omitempty"`
@@ -126,26 +128,18 @@ func describeDetection(check v1alpha1.HealthCheck) string {
 	return fmt.Sprintf("The health check removes a stopped web server after %s to %s.", shortest, shortest+check.Interval.Duration)
 }
 
-// sustainableRate returns a quarter of the rate of consecutive requests, so that emulated nodes do not starve.
-func (s *stage) sustainableRate(ctx context.Context) int {
-	const requests, headroom = 50, 4
-	client := load.SerialClient{Address: vip + ":80", Network: "tcp", Dial: s.deployment.Lab.Dial(cluster.Client), Timeout: farmTimeout}
-	began := time.Now()
-	client.Send(ctx, requests)
-	return min(max(int(requests/time.Since(began).Seconds()/headroom), minRate), maxRate)
-}
-
 // runSteps runs all steps while a client opens connections.
 func (s *stage) runSteps(ctx context.Context) ([]step, error) {
-	rate := s.sustainableRate(ctx)
+	dial := s.deployment.Lab.Dial(cluster.Client)
+	rate := min(max(tally.SustainableRate(ctx, vip+":80", dial), minRate), maxRate)
 	loading, end := context.WithCancel(ctx)
-	recorder, wait := load.Start(loading, load.Options{
-		Address: vip + ":80", Network: "tcp", Rate: rate, Dial: s.deployment.Lab.Dial(cluster.Client),
-	})
+	recorder, wait := tally.Start(loading, vip+":80", rate, dial)
 	defer wait()
 	defer end()
 	s.recorder = recorder
-	fmt.Fprintf(s.out, "A client opens %d connections a second to %s.\n", rate, vip)
+	fmt.Fprintf(s.out, "A client opens %d connections a second to %s.\n%s\n", rate, vip, tally.Rule)
+	fmt.Fprintln(s.out, "The client also retransmits if an emulated node gets no CPU time, so an overloaded machine can still cause failures.")
+	fmt.Fprintf(s.out, "Starting a pod stalls its node, so a request to the second VIP may be retransmitted, and take up to %s.\n", farmTimeout)
 	fmt.Fprintf(s.out, "%-16s %9s %7s %6s %6s %10s  %s\n", "STEP", "REQUESTS", "FAILED", "RS1", "RS2", "OUTAGE", "")
 	var steps []step
 	for _, play := range []func(context.Context) (step, error){
@@ -159,7 +153,13 @@ func (s *stage) runSteps(ctx context.Context) ([]step, error) {
 		fmt.Fprintf(s.out, "%-16s %9d %7d %6d %6d %7d ms  %s\n", done.Step, done.Requests, done.Failed,
 			done.PerServer[cluster.RS1], done.PerServer[cluster.RS2], done.OutageMs, remark(done))
 	}
+	s.printTotal(load.Summarize(recorder.Await(time.Time{}, time.Now())))
 	return steps, nil
+}
+
+// printTotal covers the requests that no row shows: those between the steps, and those during the pod steps.
+func (s *stage) printTotal(sum load.Summary) {
+	fmt.Fprintf(s.out, "\nIn the whole run, %d of %d requests to %s failed.\n%s", sum.Failed, sum.Requests, vip, tally.Overload(sum.Late))
 }
 
 func remark(s step) string {
@@ -189,7 +189,7 @@ func (s *stage) forwarding(ctx context.Context) (step, error) {
 	if err := waiting.For(ctx, forwardingTime); err != nil {
 		return step{}, err
 	}
-	return s.summary(ctx, "forwarding", from)
+	return s.summary("forwarding", from), nil
 }
 
 // failure stops a web server and waits until the director has removed it.
@@ -206,9 +206,9 @@ func (s *stage) failure(ctx context.Context) (step, error) {
 	if err := waiting.For(ctx, settleTime); err != nil {
 		return step{}, err
 	}
-	done, err := s.summary(ctx, "failure", from)
+	done := s.summary("failure", from)
 	done.TakenOutAfterMs = milliseconds(after)
-	return done, err
+	return done, nil
 }
 
 // recovery starts the web server again and waits until the director has added it.
@@ -225,23 +225,19 @@ func (s *stage) recovery(ctx context.Context) (step, error) {
 	if err := waiting.For(ctx, settleTime); err != nil {
 		return step{}, err
 	}
-	done, err := s.summary(ctx, "recovery", from)
+	done := s.summary("recovery", from)
 	done.PutBackAfterMs = milliseconds(after)
-	return done, err
+	return done, nil
 }
 
 // summary waits for outstanding requests, and summarizes those since from.
-func (s *stage) summary(ctx context.Context, name string, from time.Time) (step, error) {
-	to := time.Now()
-	if err := waiting.For(ctx, load.Timeout+100*time.Millisecond); err != nil {
-		return step{}, err
-	}
-	return stepOf(name, load.Summarize(s.recorder.Results(from, to))), nil
+func (s *stage) summary(name string, from time.Time) step {
+	return stepOf(name, load.Summarize(s.recorder.Await(from, time.Now())))
 }
 
 func stepOf(name string, sum load.Summary) step {
 	return step{
-		Step: name, Requests: sum.Requests, Failed: sum.Failed,
+		Step: name, Requests: sum.Requests, Failed: sum.Failed, Late: sum.Late,
 		PerServer: sum.PerServer, OutageMs: sum.Outage.Milliseconds(),
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/hack/demo/tally"
 	"github.com/lvs-operator/lvs-operator/hack/load"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
@@ -21,6 +22,7 @@ import (
 const usage = `usage: guest up VIP            create the hosts and start the web servers
        guest start|stop HOST   start a host's program, or send it SIGTERM
        guest cut|boot HOST     cut a director's power, or boot it again
+       guest rate VIP          print how many connections a second the hosts can sustain
        guest load VIP RATE     open RATE connections a second; answer each input line with a summary`
 
 func main() {
@@ -50,6 +52,9 @@ func run(ctx context.Context, args []string) error {
 		return network.PowerOff(ctx, subject)
 	case command == "boot" && director >= 0:
 		return errors.Join(network.Add(ctx, directors()[director]), start(subject))
+	case command == "rate":
+		_, err := fmt.Println(tally.SustainableRate(ctx, subject+":80", network.Dial(network.Client)))
+		return err
 	case command == "load" && len(args) == 3:
 		rate, err := strconv.Atoi(args[2])
 		if err != nil {
@@ -85,11 +90,10 @@ func start(host string) error {
 // of the requests that began since the previous line.
 func sendLoad(ctx context.Context, vip string, rate int) error {
 	from := time.Now()
-	recorder, _ := load.Start(ctx, load.Options{Address: vip + ":80", Rate: rate, Dial: network.Dial(network.Client)})
+	recorder, _ := tally.Start(ctx, vip+":80", rate, network.Dial(network.Client))
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		to := time.Now()
-		time.Sleep(load.Timeout + 100*time.Millisecond) // The last requests have no result before that.
-		if err := json.NewEncoder(os.Stdout).Encode(load.Summarize(recorder.Results(from, to))); err != nil {
+		if err := json.NewEncoder(os.Stdout).Encode(load.Summarize(recorder.Await(from, to))); err != nil {
 			return err
 		}
 		from = to

@@ -16,10 +16,6 @@ import (
 // that are never answered. The default, load.Timeout, also detects a single lost packet.
 const SlowResponse = 30 * time.Second
 
-// maxStall allows for a machine that withholds CPU time from the guest. A lost packet still fails
-// its request.
-const maxStall = 5 * time.Second
-
 // HTTP returns the address of a VIP's port 80.
 func HTTP(vip string) string { return net.JoinHostPort(vip, "80") }
 
@@ -51,7 +47,7 @@ func startTraffic(t *testing.T, host string, options load.Options) (stop func() 
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	began := time.Now()
-	options.MaxStall = maxStall
+	options.MaxStall = load.EmulationStall
 	recorder, wait := load.Start(ctx, options)
 	summarize := sync.OnceValue(func() load.Summary {
 		cancel()
