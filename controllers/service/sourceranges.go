@@ -14,8 +14,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
 
-// reasonSourceRanges means that `loadBalancerSourceRanges` is invalid, so all clients are blocked, or that it omits an
-// address family, so the address of that family admits no client.
+// reasonSourceRanges means that `loadBalancerSourceRanges` is invalid, which blocks all clients, or omits an
+// address family, which blocks the clients of that family.
 //   - Service AddressReady (False)
 //   - Event (Service)
 const reasonSourceRanges = "SourceRangesInvalid"
