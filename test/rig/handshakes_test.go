@@ -101,9 +101,7 @@ func wantAgreeingOverviews(t *testing.T, r *rigtest.Rig, active *rigtest.Node) {
 		}
 	}
 	wantLVS(t, "status", 0, `192.168.11.200:80/TCP .*TargetPortClosed`, `192.168.11.200:8000/TCP .*Healthy`)
-	if got := lvs(t, "check"); !strings.Contains(got.stdout, "TargetPortClosed on 192.168.11.200:80/TCP") {
-		t.Errorf("check does not name the closed port: %s", got)
-	}
+	wantLVS(t, "check", 0, `warning .*TargetPortClosed on .*192.168.11.200:80/TCP`)
 	metrics := active.Director.Metrics(t)
 	for reason, want := range map[string]float64{v1alpha1.ReasonTargetPortClosed: 2, v1alpha1.ReasonClientsUnanswered: 0} {
 		if got := metrics[`lvs_director_failing_ports{reason="`+reason+`"}`]; got != want {
