@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"net/http"
 	"net/netip"
 	"regexp"
 	"strings"
@@ -42,6 +43,20 @@ func TestTopByClient(t *testing.T) {
 	c.wantRun(t, 2, "top --by client 10.1.0.0:81", "no VirtualServer matches")
 	answering(telemetry.ClientsPath, sample, nil).start(t, 2).wantRun(t, 0, "top --by client vs/app-0", " 1.0k ", "Warning: the director on lb-2 runs an older")
 	answering(telemetry.ClientsPath, nil, nil).start(t, 2).wantRun(t, 2, "top --by client vs/app-0", "upgrade the operator")
+}
+
+func TestTopByClientShowsNoShareWithoutTraffic(t *testing.T) {
+	t.Parallel()
+	c := answering(telemetry.ClientsPath, telemetry.Clients{}, telemetry.Clients{}).start(t, 1)
+	c.wantRun(t, 0, "top --by client vs/app-0 --request-timeout 1m", `\(all clients\) - 0 0 0\n`)
+}
+
+func TestTopByClientReportsAFailedList(t *testing.T) {
+	t.Parallel()
+	c := &fakeCluster{intercept: func(w http.ResponseWriter, resource, _ string) bool {
+		return resource == "virtualservers" && failWith(w, "etcd has no leader")
+	}}
+	c.start(t, 1).wantRun(t, 2, "top --by client vs/app-0 --request-timeout 1m", "error: .*etcd has no leader")
 }
 
 func TestTopOmitsServersThatAreUp(t *testing.T) {

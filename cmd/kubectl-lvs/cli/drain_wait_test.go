@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -75,4 +76,35 @@ func TestDrainDoesNotClaimThatAnUnlistedConnectionIsSilent(t *testing.T) {
 	c := answering(telemetry.ConnectionsPath, listed(), listed()).start(t, 2)
 	c.ports["realserver-node-1"][0].Servers[0].Traffic = &telemetry.Traffic{Active: 1}
 	c.wantRun(t, 0, "drain node/node-1 --wait --idle 5m --timeout 0s", "silent for at least 5m0s or are no longer known to the directors")
+}
+
+func TestDrainReportsAFailedPoll(t *testing.T) {
+	t.Parallel()
+	// The command reads the directors before it makes the change, so the next list belongs to the first poll.
+	var hasRead atomic.Bool
+	c := &fakeCluster{beforeAnswer: func(_, _ string) { hasRead.Store(true) }}
+	c.intercept = func(w http.ResponseWriter, resource, _ string) bool {
+		return resource == "virtualservers" && hasRead.Load() && failWith(w, "etcd has no leader")
+	}
+	c.start(t, 2).wantRun(t, 2, "drain node/node-1 --wait --timeout 0s --request-timeout 1m", "(?s)node-1 drained\n.*error: .*etcd has no leader")
+}
+
+func TestDrainNamesConnectionsOncePerMessageAndWhenItIgnoresThem(t *testing.T) {
+	var messages strings.Builder
+	w := &waiter{session: &session{stderr: &messages}, options: &drainOptions{idle: 5 * time.Minute}}
+	for _, step := range []struct {
+		name, progress    string
+		silent, wantNamed bool
+	}{
+		{"the first listing", "Connections left: 2", false, true},
+		{"the same message", "Connections left: 2", false, false},
+		{"a new message", "Connections left: 1", false, true},
+		{"the same message, now silent", "Connections left: 1", true, true},
+	} {
+		messages.Reset()
+		w.show(&listing{Connections: listed(400), progress: step.progress, silent: step.silent})
+		if named := strings.Contains(messages.String(), "198.51.100.7:1024"); named != step.wantNamed {
+			t.Errorf("%s: the connection is named = %t, want %t:\n%s", step.name, named, step.wantNamed, &messages)
+		}
+	}
 }

@@ -152,6 +152,12 @@ func (c *fakeCluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// failWith responds with an internal error. It returns true, as an intercept that has responded must.
+func failWith(w http.ResponseWriter, message string) bool {
+	http.Error(w, message, http.StatusInternalServerError)
+	return true
+}
+
 // forward accepts a port forward with the library that kubelets use.
 func (c *fakeCluster) forward(w http.ResponseWriter, r *http.Request, pod string) {
 	accept := func(stream httpstream.Stream, replied <-chan struct{}) error {

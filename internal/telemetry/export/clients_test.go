@@ -24,7 +24,8 @@ func (s onlyVIP) Ports(vip netip.Addr) []telemetry.Port {
 func TestClientsAndConnectionsValidateRequests(t *testing.T) {
 	sample := func(context.Context, telemetry.Selection) (c telemetry.Clients, _ error) { return c, nil }
 	list := func(context.Context, telemetry.ConnectionQuery) (c telemetry.Connections, _ error) { return c, nil }
-	h := ClientsHandler(onlyVIP{vip: netip.MustParseAddr("192.0.2.1")}, sample, ConnectionsHandler(list, http.NotFoundHandler()))
+	next := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })
+	h := ClientsHandler(onlyVIP{vip: netip.MustParseAddr("192.0.2.1")}, sample, ConnectionsHandler(list, next))
 	const local, port = "127.0.0.1:9", `{"protocol": "TCP", "first": 80, "last": 80}`
 	const valid = `{"vip": "192.0.2.1", "ports": [` + port + `]}`
 	for _, tc := range []struct {
@@ -40,6 +41,7 @@ func TestClientsAndConnectionsValidateRequests(t *testing.T) {
 		{local, telemetry.ConnectionsPath, `{"selections": [` + valid + `]}`, http.StatusOK},
 		{"192.0.2.9:9", telemetry.ConnectionsPath, "{}", http.StatusForbidden},
 		{local, telemetry.ConnectionsPath, `{"selections": [{}]}`, http.StatusBadRequest},
+		{local, telemetry.PortsPath, "", http.StatusTeapot}, // Both handlers pass other paths on.
 	} {
 		request := httptest.NewRequestWithContext(t.Context(), http.MethodGet, tc.path+"?query="+url.QueryEscape(tc.query), nil)
 		response := httptest.NewRecorder()
