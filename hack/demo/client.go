@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/lvs-operator/lvs-operator/hack/demo/tally"
 	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
 	"github.com/lvs-operator/lvs-operator/hack/load"
 	"github.com/lvs-operator/lvs-operator/hack/rig"
@@ -22,17 +23,13 @@ type loadClient struct {
 	summaries *json.Decoder
 }
 
-// chooseRate returns the number of connections a second that this machine sustains now.
-func chooseRate(ctx context.Context, guest rig.Guest) (int, error) {
+// tryRate measures the number of connections a second that this machine sustains now.
+func tryRate(ctx context.Context, guest rig.Guest) (trial tally.Trial, err error) {
 	text, err := guest.Output(ctx, guestProgram, "rate", vip)
-	if err != nil {
-		return 0, err
+	if err == nil {
+		err = json.Unmarshal([]byte(text), &trial)
 	}
-	rate, err := strconv.Atoi(strings.TrimSpace(text))
-	if err != nil {
-		return 0, fmt.Errorf("reading the sustainable rate: %w", err)
-	}
-	return min(max(rate, minRate), maxRate), nil
+	return trial, err
 }
 
 // startClient starts the client. It runs until the guest stops.
@@ -68,7 +65,7 @@ func describe(sum load.Summary) string {
 	slices.Sort(answers)
 	text += "; answered by " + strings.Join(answers, ", ")
 	if sum.Late > 0 {
-		text += fmt.Sprintf(". This machine was overloaded, and delayed %d of the answers", sum.Late)
+		text += fmt.Sprintf(". This machine seems overloaded: %d of the answers were late", sum.Late)
 	}
 	return text
 }

@@ -131,10 +131,12 @@ func (d *demo) apply(ctx context.Context) error {
 
 func (d *demo) forward(ctx context.Context) error {
 	d.title("The director forwards by weight, 1 to 2")
-	rate, err := chooseRate(ctx, d.rig.Guest)
+	trial, err := tryRate(ctx, d.rig.Guest)
 	if err != nil {
 		return err
 	}
+	d.between.add(trial.Summary)
+	rate := min(max(trial.Rate, minRate), maxRate)
 	d.printf("A client opens %d connections a second to %s, until the demo ends.\n%s", rate, vip, tally.Rule)
 	if rate < maxRate {
 		d.printf("This machine is too slow or too busy for the usual %d connections a second, so expect longer outages too.", maxRate)

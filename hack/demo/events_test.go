@@ -37,7 +37,7 @@ func TestOutputNamesOverloadOnlyAfterLateAnswers(t *testing.T) {
 		d.steps[0].add(sum)
 		d.summary()
 		for _, text := range []string{describe(sum), out.String()} {
-			if strings.Contains(text, "machine was overloaded") != (late > 0) || !strings.Contains(text, " 2 ") || !strings.Contains(text, "1000 ms") {
+			if strings.Contains(text, "machine seems overloaded") != (late > 0) || !strings.Contains(text, " 2 ") || !strings.Contains(text, "1000 ms") {
 				t.Errorf("with 2 failed and %d late requests, the demo prints %q", late, text)
 			}
 		}

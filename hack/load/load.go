@@ -34,10 +34,14 @@ type Options struct {
 	Interval time.Duration
 	// Timeout is the request timeout. It defaults to Timeout.
 	Timeout time.Duration
-	// MaxStall extends the timeout of an HTTP request for which the client retransmitted nothing. No
-	// director lost a packet of such a request, so the client or the server waited for a CPU.
+	// MaxStall extends the timeout of an HTTP request for which the client retransmitted nothing.
+	// Such a request usually waited for a CPU, but an unanswered ARP request or a lost response
+	// looks the same.
 	MaxStall time.Duration
-	Dial     Dial
+	// WatchForStalls tells overload from those losses. If it is set, it is called at the start of each
+	// request and its result at the end, and MaxStall applies only if that reports a stall.
+	WatchForStalls func() (stalled func() bool)
+	Dial           Dial
 }
 
 // Timeout is the default request timeout. TCP retransmits a SYN after one second, so a single lost
@@ -115,6 +119,10 @@ func (r *Recorder) request(ctx context.Context) {
 	ctx, done := context.WithDeadline(ctx, deadline.Add(r.options.MaxStall))
 	defer done()
 	result := Result{Start: start}
+	stalled := func() bool { return true }
+	if r.options.WatchForStalls != nil {
+		stalled = r.options.WatchForStalls()
+	}
 	if r.options.Network == "udp" {
 		result.Server, result.Err = requestUDP(ctx, r.options)
 	} else {
@@ -122,6 +130,9 @@ func (r *Recorder) request(ctx context.Context) {
 	}
 	result.Took = time.Since(start)
 	result.Late = result.Err == nil && r.options.MaxStall > 0 && start.Add(result.Took).After(deadline)
+	if !stalled() && result.Late {
+		result = Result{Start: start, Took: result.Took, Err: context.DeadlineExceeded}
+	}
 	record(result)
 }
 
@@ -216,10 +227,14 @@ type SerialClient struct {
 
 // Send sends the given number of requests and summarizes them.
 func (a *SerialClient) Send(ctx context.Context, requests int) Summary {
-	r := &Recorder{options: Options{Address: a.Address, Network: a.Network, Timeout: a.Timeout, Dial: a.Dial}}
-	begin := time.Now()
+	return Summarize(Serially(ctx, Options{Address: a.Address, Network: a.Network, Timeout: a.Timeout, Dial: a.Dial}, requests))
+}
+
+// Serially sends the given number of requests, each after the previous one has completed.
+func Serially(ctx context.Context, options Options, requests int) []Result {
+	r := &Recorder{options: options}
 	for range requests {
 		r.request(ctx)
 	}
-	return Summarize(r.Results(begin, time.Now().Add(time.Second)))
+	return r.results
 }

@@ -2,6 +2,7 @@ package load
 
 import (
 	"net"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -21,4 +22,27 @@ func retransmitted(conn net.Conn) bool {
 		})
 	}
 	return found
+}
+
+// WatchTimers is the WatchForStalls of a client that runs on the servers' CPUs. Its result reports
+// whether the timers of this process were late for at least a tenth of the time.
+func WatchTimers() (stalled func() bool) {
+	const period = 50 * time.Millisecond
+	began, done, total := time.Now(), make(chan struct{}), make(chan time.Duration)
+	go func() {
+		var late time.Duration
+		for due, ended := began.Add(period), false; !ended; due = time.Now().Add(period) {
+			select {
+			case <-done:
+				ended = true
+			case <-time.After(time.Until(due)):
+			}
+			late += max(time.Since(due), 0)
+		}
+		total <- late
+	}()
+	return func() bool {
+		close(done)
+		return <-total >= time.Since(began)/10
+	}
 }

@@ -130,10 +130,12 @@ func describeDetection(check v1alpha1.HealthCheck) string {
 
 // runSteps runs all steps while a client opens connections.
 func (s *stage) runSteps(ctx context.Context) ([]step, error) {
-	dial := s.deployment.Lab.Dial(cluster.Client)
-	rate := min(max(tally.SustainableRate(ctx, vip+":80", dial), minRate), maxRate)
+	sender := tally.Client{Address: vip + ":80", Dial: s.deployment.Lab.Dial(cluster.Client)}
+	trial := sender.Try(ctx)
+	fmt.Fprintf(s.out, "Of the first %d requests, which measure this machine's speed, %d failed.\n", trial.Summary.Requests, trial.Summary.Failed)
+	rate := min(max(trial.Rate, minRate), maxRate)
 	loading, end := context.WithCancel(ctx)
-	recorder, wait := tally.Start(loading, vip+":80", rate, dial)
+	recorder, wait := sender.Start(loading, rate)
 	defer wait()
 	defer end()
 	s.recorder = recorder

@@ -22,7 +22,7 @@ import (
 const usage = `usage: guest up VIP            create the hosts and start the web servers
        guest start|stop HOST   start a host's program, or send it SIGTERM
        guest cut|boot HOST     cut a director's power, or boot it again
-       guest rate VIP          print how many connections a second the hosts can sustain
+       guest rate VIP          measure how many connections a second the hosts can sustain
        guest load VIP RATE     open RATE connections a second; answer each input line with a summary`
 
 func main() {
@@ -53,8 +53,7 @@ func run(ctx context.Context, args []string) error {
 	case command == "boot" && director >= 0:
 		return errors.Join(network.Add(ctx, directors()[director]), start(subject))
 	case command == "rate":
-		_, err := fmt.Println(tally.SustainableRate(ctx, subject+":80", network.Dial(network.Client)))
-		return err
+		return json.NewEncoder(os.Stdout).Encode(client(subject).Try(ctx))
 	case command == "load" && len(args) == 3:
 		rate, err := strconv.Atoi(args[2])
 		if err != nil {
@@ -86,11 +85,15 @@ func start(host string) error {
 	return err
 }
 
+func client(vip string) tally.Client {
+	return tally.Client{Address: vip + ":80", Dial: network.Dial(network.Client), WatchForStalls: load.WatchTimers}
+}
+
 // sendLoad runs until standard input ends. For each input line it writes a load.Summary, as JSON,
 // of the requests that began since the previous line.
 func sendLoad(ctx context.Context, vip string, rate int) error {
 	from := time.Now()
-	recorder, _ := tally.Start(ctx, vip+":80", rate, network.Dial(network.Client))
+	recorder, _ := client(vip).Start(ctx, rate)
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		to := time.Now()
 		if err := json.NewEncoder(os.Stdout).Encode(load.Summarize(recorder.Await(from, to))); err != nil {

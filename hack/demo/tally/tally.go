@@ -10,23 +10,50 @@ import (
 )
 
 // Rule tells the user which requests count as failed.
-var Rule = fmt.Sprintf("A request fails if it is refused, needs a retransmission and more than %.1f s, or has no answer after %.1f s.",
+var Rule = fmt.Sprintf("A request fails if it is refused or takes more than %.1f s. If it only seems to wait for the emulator, it may take %.1f s.",
 	load.Timeout.Seconds(), (load.Timeout + load.EmulationStall).Seconds())
 
-// SustainableRate returns a quarter of the rate of consecutive requests, so that the client does not
-// itself starve the emulated hosts.
-func SustainableRate(ctx context.Context, address string, dial load.Dial) int {
-	const requests, headroom = 50, 4
-	client := load.SerialClient{Address: address, Timeout: load.EmulationStall, Dial: dial}
-	began := time.Now()
-	client.Send(ctx, requests)
-	return int(requests / time.Since(began).Seconds() / headroom)
+// Client sends requests to one address, and counts them by Rule. Its fields are those of load.Options.
+type Client struct {
+	Address        string
+	Dial           load.Dial
+	WatchForStalls func() (stalled func() bool)
 }
 
-// Start opens rate connections a second, and counts them by Rule. Read the results with Await,
-// because a lost request can take seconds to fail.
-func Start(ctx context.Context, address string, rate int, dial load.Dial) (recorder *load.Recorder, wait func()) {
-	return load.Start(ctx, load.Options{Address: address, Rate: rate, MaxStall: load.EmulationStall, Dial: dial})
+func (c Client) options(rate int) load.Options {
+	return load.Options{Address: c.Address, Rate: rate, MaxStall: load.EmulationStall, WatchForStalls: c.WatchForStalls, Dial: c.Dial}
+}
+
+// Trial is the outcome of the requests that measure the machine's speed.
+type Trial struct {
+	// Rate is a quarter of the rate of consecutive answers, so that the client does not itself starve
+	// the emulated hosts. It is 0 if no request was answered.
+	Rate int
+	// Summary must be reported, because these are the first requests to a VIP that claims to be ready.
+	Summary load.Summary
+}
+
+// Try measures the number of connections a second that this machine sustains now.
+func (c Client) Try(ctx context.Context) Trial {
+	const requests, headroom = 50, 4
+	results := load.Serially(ctx, c.options(0), requests)
+	trial := Trial{Summary: load.Summarize(results)}
+	var answering time.Duration
+	for _, result := range results {
+		if result.Err == nil {
+			answering += result.Took
+		}
+	}
+	if answering > 0 {
+		trial.Rate = int(float64(requests-trial.Summary.Failed) / answering.Seconds() / headroom)
+	}
+	return trial
+}
+
+// Start opens rate connections a second. Read the results with Await, because a lost request can
+// take seconds to fail.
+func (c Client) Start(ctx context.Context, rate int) (recorder *load.Recorder, wait func()) {
+	return load.Start(ctx, c.options(rate))
 }
 
 // Overload returns a paragraph about the given number of late answers, or nothing if there were none.
@@ -34,7 +61,7 @@ func Overload(late int) string {
 	if late == 0 {
 		return ""
 	}
-	return fmt.Sprintf("\nThis machine was overloaded: %d of the answers took more than %.1f s without a retransmission. They do not count as failed.\n"+
+	return fmt.Sprintf("\nThis machine seems overloaded: %d of the answers took more than %.1f s, although the client retransmitted nothing. They do not count as failed.\n"+
 		"Overload also causes retransmissions and delays takeovers, so it may explain failures and outages above. Repeat the demo on an idle machine.\n",
 		late, load.Timeout.Seconds())
 }

@@ -1,12 +1,15 @@
 package tally
 
 import (
+	"bufio"
 	"context"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -24,12 +27,14 @@ func TestOnlyLostAndRefusedRequestsFail(t *testing.T) {
 		// before runs before the client starts, and after when its first requests have stalled.
 		before func(*testing.T, net.Listener)
 		after  func(*httptest.Server)
+		idle   bool
 		want   outcome
 	}{
-		"a late answer": {after: (*httptest.Server).Start, want: outcome{Late: true}},
-		"a lost SYN":    {before: fillBacklog, after: (*httptest.Server).Start, want: outcome{Failed: true}},
-		"no answer":     {want: outcome{Failed: true}},
-		"a refusal":     {before: func(_ *testing.T, l net.Listener) { _ = l.Close() }, want: outcome{Failed: true}},
+		"a late answer":                    {after: (*httptest.Server).Start, want: outcome{Late: true}},
+		"a late answer on an idle machine": {after: (*httptest.Server).Start, idle: true, want: outcome{Failed: true}},
+		"a lost SYN":                       {before: fillBacklog, after: (*httptest.Server).Start, want: outcome{Failed: true}},
+		"no answer":                        {want: outcome{Failed: true}},
+		"a refusal":                        {before: func(_ *testing.T, l net.Listener) { _ = l.Close() }, want: outcome{Failed: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -38,7 +43,7 @@ func TestOnlyLostAndRefusedRequestsFail(t *testing.T) {
 			if tc.before != nil {
 				tc.before(t, server.Listener)
 			}
-			recorder := startBriefly(t, server.Listener.Addr().String())
+			recorder := startBriefly(t, server.Listener.Addr().String(), !tc.idle)
 			if tc.after != nil {
 				var later sync.WaitGroup
 				defer later.Wait()
@@ -56,13 +61,36 @@ func TestOnlyLostAndRefusedRequestsFail(t *testing.T) {
 	}
 }
 
+func TestTrialReportsALossInsteadOfLoweringTheRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dials := 0
+		got := Client{Address: "192.0.2.1:80", Dial: func(context.Context, string, string) (net.Conn, error) {
+			if dials++; dials == 1 {
+				time.Sleep(stall)
+			}
+			near, far := net.Pipe()
+			go func() {
+				defer far.Close()
+				_, _ = http.ReadRequest(bufio.NewReader(far))
+				time.Sleep(10 * time.Millisecond)
+				_, _ = io.WriteString(far, "HTTP/1.1 200 OK\r\n\r\n")
+			}()
+			return near, nil
+		}}.Try(t.Context())
+		if got.Rate != 25 || got.Summary.Requests != 50 || got.Summary.Failed != 1 {
+			t.Errorf("got %+v, want the rate 25, and 1 failure in 50 requests", got)
+		}
+	})
+}
+
 // startBriefly runs the client until its first request dials.
-func startBriefly(t *testing.T, address string) *load.Recorder {
+func startBriefly(t *testing.T, address string, stalled bool) *load.Recorder {
+	watch := func() func() bool { return func() bool { return stalled } }
 	ctx, stop := context.WithCancel(t.Context())
-	recorder, wait := Start(ctx, address, 5, func(ctx context.Context, network, address string) (net.Conn, error) {
+	recorder, wait := Client{Address: address, WatchForStalls: watch, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 		stop()
 		return new(net.Dialer).DialContext(ctx, network, address)
-	})
+	}}.Start(ctx, 5)
 	t.Cleanup(wait)
 	<-ctx.Done()
 	return recorder
