@@ -1,6 +1,6 @@
 # The operator's image. go run ./hack/image builds the same image without Docker, and a test
 # compares the two.
-FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+FROM --platform=$BUILDPLATFORM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

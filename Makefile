@@ -154,7 +154,7 @@ test-unit: ## Run the tests that need nothing but Go. On macOS, it omits the pac
 	$(GO) test -timeout 20m $(if $(IS_LINUX),./...,$(PORTABLE_PACKAGES))
 
 # Packages with a Kubernetes client are left out, because compiling it again would take most of the time.
-# With more than one CPU, Go 1.26's race detector crashes when two goroutines of a testing/synctest
+# With more than one CPU, Go's race detector crashes when two goroutines of a testing/synctest
 # bubble read expired timers (golang/go#78156). The detector checks ordering, not simultaneity, so
 # it still finds races. test-unit runs the same property tests with more values.
 .PHONY: test-race

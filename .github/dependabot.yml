@@ -6,8 +6,6 @@ updates:
   schedule: {interval: weekly}
   # go.mod gives the reasons for these holds. Each minor release of controller-runtime needs the next Kubernetes.
   ignore:
-  - dependency-name: github.com/prometheus/common
-    versions: ["> 0.72.1"]
   - dependency-name: k8s.io/*
     update-types: ["version-update:semver-minor"]
   - dependency-name: sigs.k8s.io/controller-runtime

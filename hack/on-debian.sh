@@ -47,7 +47,7 @@ if ! running=$("$engine" container inspect --format '{{.State.Running}}' "$name"
   # The checkout belongs to another user than the container's.
   flags+=(--env GIT_CONFIG_COUNT=1 --env GIT_CONFIG_KEY_0=safe.directory --env GIT_CONFIG_VALUE_0=/src)
   "$engine" create --name "$name" "${flags[@]}" ${CONTAINER_FLAGS:-} \
-    "${CONTAINER_IMAGE:-docker.io/library/golang:1.26-trixie}" sleep infinity >/dev/null
+    "${CONTAINER_IMAGE:-docker.io/library/golang:1.27-trixie}" sleep infinity >/dev/null
 fi
 
 finish() {

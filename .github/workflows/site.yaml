@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 30
     # The test installs Debian's Chromium.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --init
     env:
       SITE_BASE: /${{ github.event.repository.name }}/
@@ -25,7 +25,7 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
       with:
-        node-version: "24"
+        node-version: "26"
     - run: make test-site
     - if: github.event_name == 'push'
       uses: actions/upload-pages-artifact@fc324d3547104276b827a68afc52ff2a11cc49c9 # v5.0.0

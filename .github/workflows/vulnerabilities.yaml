@@ -17,6 +17,6 @@ jobs:
     # The scan includes the standard library, so it uses the Go that would build a release.
     - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
       with:
-        go-version: "1.26"
+        go-version: "1.27"
         check-latest: true
     - run: make vulnerabilities

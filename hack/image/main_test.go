@@ -22,7 +22,7 @@ import (
 func TestFileCanBeLoaded(t *testing.T) {
 	module, out := t.TempDir(), filepath.Join(t.TempDir(), "new", "image.tar")
 	for file, text := range map[string]string{
-		"go.mod":              "module example.com/standin\n\ngo 1.26\n",
+		"go.mod":              "module example.com/standin\n\ngo 1.27\n",
 		"LICENSE":             "ours",
 		"THIRD_PARTY_NOTICES": "theirs",
 		"standin/main.go":     "package main\n\nfunc main() {}\n",

@@ -6,8 +6,8 @@ cd "$(dirname "$0")/../.."
 out=$1
 export SITE_BASE=$2 SOURCE_URL=$3
 
-if ! command -v npm >/dev/null || ! node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)'; then
-  echo "The site needs Node.js 20 or later, with npm: https://nodejs.org/en/download. You can edit and check docs/ without it." >&2
+if ! command -v npm >/dev/null || ! node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)'; then
+  echo "The site needs Node.js 26 or later, with npm: https://nodejs.org/en/download. You can edit and check docs/ without it." >&2
   exit 2
 fi
 

@@ -31,7 +31,7 @@ func fakeSource(t *testing.T) Source {
 			t.Fatal(err)
 		}
 	}
-	write("go.mod", "module example.com/standin\n\ngo 1.26\n")
+	write("go.mod", "module example.com/standin\n\ngo 1.27\n")
 	for _, name := range Licenses() {
 		write(name, "the text of "+name)
 	}

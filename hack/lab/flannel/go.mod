@@ -1,6 +1,6 @@
 module github.com/lvs-operator/lvs-operator/hack/lab/flannel
 
-go 1.26.8
+go 1.27.0
 
 require github.com/flannel-io/flannel v0.28.11
 

@@ -1,6 +1,6 @@
 module github.com/lvs-operator/lvs-operator/hack/tools/metallb
 
-go 1.26.6
+go 1.27.0
 
 tool (
 	go.universe.tf/metallb/controller
