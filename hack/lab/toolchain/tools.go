@@ -107,6 +107,7 @@ func plainTools() []tool {
 		},
 		"dev": {
 			"sigs.k8s.io/controller-tools/cmd/controller-gen",
+			"github.com/rhysd/actionlint/cmd/actionlint",
 			"gotest.tools/gotestsum",
 			// golangci-lint with the Kubernetes API linter added.
 			"sigs.k8s.io/kube-api-linter/cmd/golangci-lint-kube-api-linter",
@@ -116,7 +117,6 @@ func plainTools() []tool {
 		"release": {
 			"github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod",
 			"github.com/goreleaser/nfpm/v2/cmd/nfpm",
-			"github.com/rhysd/actionlint/cmd/actionlint",
 			"sigs.k8s.io/krew/cmd/krew",
 		},
 		// These share the Kubernetes module, so that common dependencies are compiled once.
