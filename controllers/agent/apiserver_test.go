@@ -143,12 +143,12 @@ func gateIs(t *testing.T, name, want string) func() error {
 }
 
 func TestWithAPIServer(t *testing.T) {
-	shop := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}
+	shop := &corev1.Namespace{Name: "shop"}
 	if err := apiServer.Client.Create(t.Context(), shop); err != nil {
 		t.Fatal(err)
 	}
 	create(t,
-		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-a"}},
+		&corev1.Node{Name: "node-a"},
 		pool(),
 	)
 	elsewhere := pod("elsewhere", "web")
@@ -198,7 +198,7 @@ func TestWithAPIServer(t *testing.T) {
 		create(t, service, balanced)
 		create(t, endpoints("shown", balanced), vs)
 		eventually(t, gateIs(t, "shown", "True NotNeeded"))
-		create(t, &v1alpha1.AddressClaim{ObjectMeta: metav1.ObjectMeta{Name: "192.0.2.3"}, Spec: v1alpha1.AddressClaimSpec{
+		create(t, &v1alpha1.AddressClaim{Name: "192.0.2.3", Spec: v1alpha1.AddressClaimSpec{
 			Address: "192.0.2.3", DirectorPoolName: "default", Holders: []v1alpha1.AddressHolder{{Namespace: "shop", Service: "shown", UID: "uid"}},
 		}})
 		eventually(t, func() error { return statusLists(t, balanced.UID, "192.0.2.3") })
@@ -217,7 +217,7 @@ func TestWithAPIServer(t *testing.T) {
 			}
 			return nil
 		})
-		own := &v1alpha1.RealServerNode{ObjectMeta: metav1.ObjectMeta{Name: "node-c"}, Spec: v1alpha1.RealServerNodeSpec{NodeName: "node-c"}}
+		own := &v1alpha1.RealServerNode{Name: "node-c", Spec: v1alpha1.RealServerNodeSpec{NodeName: "node-c"}}
 		if err := otherAgent.Create(t.Context(), own); !apierrors.IsInvalid(err) && !apierrors.IsForbidden(err) {
 			t.Errorf("creating the RealServerNode of another node: %v, want a rejection", err)
 		}

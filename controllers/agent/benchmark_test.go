@@ -18,9 +18,9 @@ import (
 // namespaces, and each pod is behind two of 1,000 VirtualServers.
 func BenchmarkPlan(b *testing.B) {
 	const namespaces, pods, servers = 50, 500, 1000
-	director := &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: "lb-1"}, Spec: v1alpha1.DirectorSpec{DirectorPoolName: "default"}}
+	director := &v1alpha1.Director{Name: "lb-1", Spec: v1alpha1.DirectorSpec{DirectorPoolName: "default"}}
 	director.Status.Address, director.Status.Addresses = "192.0.2.2", []string{"192.0.2.2/24"}
-	in := &inputs{clusterInputs: clusterInputs{cluster: snapshot.New(nil)}}
+	in := &inputs{cluster: snapshot.New(nil)}
 	in.cluster.Set(b.Context(), pool())
 	in.cluster.Set(b.Context(), director)
 	for i := range pods {

@@ -23,8 +23,8 @@ func TestAdmissionInputsTriggerReconcile(t *testing.T) {
 		after v1alpha1.VirtualServer
 		want  bool
 	}{
-		"the spec":          {v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Generation: 1}}, true},
-		"a Service's label": {v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{v1alpha1.LabelService: "web"}}}, true},
+		"the spec":          {v1alpha1.VirtualServer{Generation: 1}, true},
+		"a Service's label": {v1alpha1.VirtualServer{Labels: map[string]string{v1alpha1.LabelService: "web"}}, true},
 		"declared checks":   {declaring, true},
 		"Accepted":          {reporting(v1alpha1.ConditionAccepted), true},
 		"Ready":             {reporting(v1alpha1.ConditionReady), false},
@@ -37,7 +37,7 @@ func TestAdmissionInputsTriggerReconcile(t *testing.T) {
 }
 
 func TestCacheDropsOversizedTenantInput(t *testing.T) {
-	pod := snapshot.SlimPod(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{v1alpha1.AnnotationWeight: strings.Repeat("x", 200<<10)}}})
+	pod := snapshot.SlimPod(&corev1.Pod{Annotations: map[string]string{v1alpha1.AnnotationWeight: strings.Repeat("x", 200<<10)}})
 	if size := len(pod.Annotations[v1alpha1.AnnotationWeight]); size != 64 {
 		t.Errorf("the cache keeps %d bytes of an annotation", size)
 	}

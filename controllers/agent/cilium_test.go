@@ -5,14 +5,13 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 func TestCiliumProblemIsReportedUntilFixed(t *testing.T) {
 	f, _ := routedFixture(t, pod("web", "web"))
 	config := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "cilium-config"},
-		Data:       map[string]string{"kube-proxy-replacement": "true", "enable-bpf-masquerade": "true"},
+		Namespace: "kube-system", Name: "cilium-config",
+		Data: map[string]string{"kube-proxy-replacement": "true", "enable-bpf-masquerade": "true"},
 	}
 	f.create(config)
 	f.reconcileAfter(0)
@@ -29,15 +28,15 @@ func TestCiliumProblemIsReportedUntilFixed(t *testing.T) {
 func TestCiliumIsFoundInAnotherNamespace(t *testing.T) {
 	f, _ := routedFixture(t, pod("web", "web"))
 	f.create(&corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "network", Name: "cilium-config"},
-		Data:       map[string]string{"install-no-conntrack-iptables-rules": "true"},
+		Namespace: "network", Name: "cilium-config",
+		Data: map[string]string{"install-no-conntrack-iptables-rules": "true"},
 	})
 	f.reconcileAfter(0)
 	if problem := f.node().Status.HandOnProblem; problem != "" {
 		t.Errorf("the node trusts a ConfigMap that any tenant can create: %s", problem)
 	}
 	f.create(&rbacv1.ClusterRoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "cilium"}, Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Name: "cilium", Namespace: "network"}},
+		Name: "cilium", Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Name: "cilium", Namespace: "network"}},
 	})
 	f.reconcileAfter(ciliumPollInterval)
 	if f.node().Status.HandOnProblem == "" {

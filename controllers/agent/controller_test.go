@@ -20,7 +20,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/agent/podstate"
 )
 
-var request = reconcile.Request{NamespacedName: types.NamespacedName{Name: "node-a"}}
+var request = reconcile.Request{Name: "node-a"}
 
 func TestPodGetsVIPsOfAllSelectingVirtualServers(t *testing.T) {
 	web := pod("web", "web")
@@ -57,9 +57,9 @@ func TestNodeObjectAddressIsNotAVIP(t *testing.T) {
 func TestReportedNodeAddressIsNotAVIP(t *testing.T) {
 	f := newFixture(t, pod("web", "web"), selectorServer("first", "web", "192.0.2.31"), selectorServer("second", "web", "192.0.2.32"), selectorServer("third", "web", "192.0.2.33"))
 	f.addresses = []netip.Prefix{netip.MustParsePrefix("192.0.2.31/24")}
-	director := &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: "node-b"}, Spec: v1alpha1.DirectorSpec{NodeName: "node-b", DirectorPoolName: "default"}}
+	director := &v1alpha1.Director{Name: "node-b", Spec: v1alpha1.DirectorSpec{NodeName: "node-b", DirectorPoolName: "default"}}
 	director.Status.Addresses = []string{"192.0.2.32/24"}
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-b"}}
+	node := &corev1.Node{Name: "node-b"}
 	// The kubelet of a director's node may have mistaken a VIP for the node's address.
 	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.33"}}
 	f.create(director, node)

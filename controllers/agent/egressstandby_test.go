@@ -4,7 +4,6 @@ import (
 	"net/netip"
 	"testing"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -55,7 +54,7 @@ func TestStandbyWithoutModulesKeepsEgressIfItGetsNoReplies(t *testing.T) {
 				t.Fatal(err)
 			}
 			director := func(name, address string) *v1alpha1.Director {
-				d := &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: name}}
+				d := &v1alpha1.Director{Name: name}
 				d.Spec = v1alpha1.DirectorSpec{NodeName: name, DirectorPoolName: p.Name}
 				d.Status.Address, d.Status.Addresses = address, []string{address + "/24"}
 				return d

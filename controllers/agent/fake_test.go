@@ -109,7 +109,7 @@ func (noEjections) Ejected(netstate.Key) ejection.Set { return nil }
 // pool allows all VIPs of these tests except 198.51.100.0/24.
 func pool() *v1alpha1.DirectorPool {
 	return &v1alpha1.DirectorPool{
-		ObjectMeta: metav1.ObjectMeta{Name: "default"},
+		Name: "default",
 		Spec: v1alpha1.DirectorPoolSpec{
 			NodeSelector: metav1.LabelSelector{MatchLabels: map[string]string{"a": "b"}},
 			Allow:        []v1alpha1.AllowRule{{Addresses: []v1alpha1.AddressRange{"192.0.2.0/24", "10.0.0.0/8"}}},
@@ -139,11 +139,11 @@ func newFixture(t *testing.T, objects ...client.Object) *fixture {
 	}
 	f := &fixture{t: t, agent: &fakeAgent{ignored: map[types.UID]bool{}}, now: time.Date(2026, 11, 27, 12, 0, 0, 0, time.UTC)}
 	objects = append(objects,
-		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-a", UID: "node-uid"}, Status: corev1.NodeStatus{
+		&corev1.Node{Name: "node-a", UID: "node-uid", Status: corev1.NodeStatus{
 			Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "10.0.0.1"}},
 		}},
 		pool(),
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}},
+		&corev1.Namespace{Name: "shop"},
 	)
 	f.api = fake.NewClientBuilder().WithScheme(scheme).WithObjects(objects...).
 		WithStatusSubresource(&corev1.Pod{}, &v1alpha1.RealServerNode{}).
@@ -227,7 +227,7 @@ func (f *fixture) node() v1alpha1.RealServerNode {
 // pod returns a pod on the node, with the readiness gate and the label app.
 func pod(name, app string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID("uid-" + name), Labels: map[string]string{"app": app}},
+		Namespace: "shop", Name: name, UID: types.UID("uid-" + name), Labels: map[string]string{"app": app},
 		Spec: corev1.PodSpec{
 			NodeName:       "node-a",
 			Containers:     []corev1.Container{{Name: "c", Image: "i"}},
@@ -239,7 +239,7 @@ func pod(name, app string) *corev1.Pod {
 
 // selectorServer returns a VirtualServer that selects pods by the label app.
 func selectorServer(name, app string, vips ...v1alpha1.IPAddress) *v1alpha1.VirtualServer {
-	vs := &v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID(name)}}
+	vs := &v1alpha1.VirtualServer{Namespace: "shop", Name: name, UID: types.UID(name)}
 	vs.Spec.DirectorPoolName = "default"
 	vs.Spec.Addresses = vips
 	vs.Spec.Ports = []v1alpha1.Port{{Port: 80, Protocol: v1alpha1.ProtocolTCP}}
@@ -252,8 +252,8 @@ func serviceServer(name, service, app string, vips ...v1alpha1.IPAddress) (*v1al
 	vs := selectorServer(name, app, vips...)
 	vs.Spec.PodSelector, vs.Spec.ServiceName = nil, service
 	return vs, &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: service},
-		Spec:       corev1.ServiceSpec{Selector: map[string]string{"app": app}, Ports: []corev1.ServicePort{{Port: 80}}},
+		Namespace: "shop", Name: service,
+		Spec: corev1.ServiceSpec{Selector: map[string]string{"app": app}, Ports: []corev1.ServicePort{{Port: 80}}},
 	}
 }
 
@@ -261,7 +261,7 @@ func serviceServer(name, service, app string, vips ...v1alpha1.IPAddress) (*v1al
 func endpoints(service string, pods ...*corev1.Pod) *discoveryv1.EndpointSlice {
 	node := "node-a"
 	slice := &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Namespace: "shop", Name: service + "-1", Labels: map[string]string{discoveryv1.LabelServiceName: service}},
+		Namespace: "shop", Name: service + "-1", Labels: map[string]string{discoveryv1.LabelServiceName: service},
 		AddressType: discoveryv1.AddressTypeIPv4,
 	}
 	for _, pod := range pods {

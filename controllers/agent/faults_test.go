@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -25,7 +24,7 @@ func TestFailedRequestsOfTheStatusWriter(t *testing.T) {
 	}
 	faulttest.Sweep(t, func(t *testing.T, run *faulttest.Run) func() error {
 		api := fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(&v1alpha1.RealServerNode{}).
-			WithObjects(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "worker", UID: "node"}}).Build()
+			WithObjects(&corev1.Node{Name: "worker", UID: "node"}).Build()
 		w := statusWriter{client: run.Wrap(api, &v1alpha1.RealServerNodeList{}), events: events.NewFakeRecorder(10), node: "worker"}
 		return func() error { return w.write(t.Context(), nodeState{}) }
 	})

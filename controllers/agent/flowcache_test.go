@@ -29,8 +29,8 @@ func TestWhichServicesAreCached(t *testing.T) {
 		if err := json.Unmarshal([]byte(patch), &vs); err != nil {
 			t.Fatal(err)
 		}
-		own := v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: "lb-1"}, Spec: v1alpha1.DirectorSpec{DirectorPoolName: "default"}}
-		in := &inputs{node: own.Name, clusterInputs: clusterInputs{directors: []v1alpha1.Director{own}, servers: []v1alpha1.VirtualServer{vs}}}
+		own := v1alpha1.Director{Name: "lb-1", Spec: v1alpha1.DirectorSpec{DirectorPoolName: "default"}}
+		in := &inputs{node: own.Name, directors: []v1alpha1.Director{own}, servers: []v1alpha1.VirtualServer{vs}}
 		if got := slices.Collect(maps.Values(desiredFlowCache(in, nodeplan.Plan{}).Services)); !slices.Equal(got, want) {
 			t.Errorf("%s: got %v, want %v", patch, got, want)
 		}

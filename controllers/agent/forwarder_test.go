@@ -11,7 +11,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
@@ -53,7 +52,7 @@ func routedFixture(t *testing.T, pods ...*corev1.Pod) (*fixture, *fakeLastHop) {
 func routedFixtureWith(t *testing.T, vs *v1alpha1.VirtualServer, pods ...*corev1.Pod) (*fixture, *fakeLastHop) {
 	t.Helper()
 	f := newFixture(t, vs)
-	director := &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: "node-b"}, Spec: v1alpha1.DirectorSpec{NodeName: "node-b", DirectorPoolName: "default"}}
+	director := &v1alpha1.Director{Name: "node-b", Spec: v1alpha1.DirectorSpec{NodeName: "node-b", DirectorPoolName: "default"}}
 	director.Status.Address, director.Status.Addresses = "192.0.2.250", []string{"192.0.2.250/24"}
 	f.create(director)
 	for _, pod := range pods {

@@ -16,7 +16,7 @@ import (
 func TestRemovedPoolLeavesNoVIPsOnPods(t *testing.T) {
 	director := func() *v1alpha1.Director {
 		return &v1alpha1.Director{
-			ObjectMeta: metav1.ObjectMeta{Name: "lb-1"}, Spec: v1alpha1.DirectorSpec{NodeName: "lb-1", DirectorPoolName: "default"},
+			Name: "lb-1", Spec: v1alpha1.DirectorSpec{NodeName: "lb-1", DirectorPoolName: "default"},
 		}
 	}
 	f := newFixture(t, pod("web", "web"), selectorServer("first", "web", "192.0.2.1"), director())

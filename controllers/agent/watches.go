@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -44,7 +43,7 @@ type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
 // SetupWithManager adds the controller and its watches to mgr.
 func (c *Controller) SetupWithManager(mgr manager.Manager) error {
-	request := reconcile.Request{NamespacedName: types.NamespacedName{Name: c.Node}}
+	request := reconcile.Request{Name: c.Node}
 	enqueue := func(q queue) { q.AddAfter(request, batchDelay) }
 	all := c.eventHandler(request)
 	c.cluster.watched = true

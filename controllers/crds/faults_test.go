@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -28,7 +27,7 @@ func TestFailedRequests(t *testing.T) {
 	faulttest.Sweep(t, func(t *testing.T, run *faulttest.Run) func() error {
 		builder, files := fake.NewClientBuilder().WithScheme(scheme), fstest.MapFS{}
 		for _, name := range []string{"first", "second"} {
-			builder.WithObjects(&apiextensionsv1.CustomResourceDefinition{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: established})
+			builder.WithObjects(&apiextensionsv1.CustomResourceDefinition{Name: name, Status: established})
 			files[name+".json"] = &fstest.MapFile{Data: fmt.Appendf(nil, manifest, name)}
 		}
 		api := run.Wrap(builder.Build(), &apiextensionsv1.CustomResourceDefinitionList{})

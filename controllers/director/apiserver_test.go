@@ -52,7 +52,7 @@ func (k keyChannel) await(t *testing.T) [][]byte {
 func TestGossipKeysWithDirectorRBAC(t *testing.T) {
 	server := apiserver.New(t)
 	admin, scheme, all := server.Config, server.Scheme, server.Client
-	other := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: operatorNamespace, Name: "other"}}
+	other := &corev1.Secret{Namespace: operatorNamespace, Name: "other"}
 	for _, object := range append(rbacObjects(t), other) {
 		if err := all.Create(t.Context(), object); err != nil {
 			t.Fatal(err)
@@ -126,7 +126,7 @@ func run(t *testing.T, config *rest.Config, scheme *runtime.Scheme, director Key
 // rbacObjects returns the operator's namespace and the director's RBAC objects.
 func rbacObjects(t *testing.T) []client.Object {
 	t.Helper()
-	objects := []client.Object{&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: operatorNamespace}}}
+	objects := []client.Object{&corev1.Namespace{Name: operatorNamespace}}
 	for _, file := range []string{"role.yaml", "role_binding.yaml"} {
 		text, err := os.ReadFile("../../config/rbac/" + file)
 		if err != nil {
@@ -139,8 +139,8 @@ func rbacObjects(t *testing.T) []client.Object {
 			}
 			object := map[string]client.Object{
 				"ClusterRole": &rbacv1.ClusterRole{}, "ClusterRoleBinding": &rbacv1.ClusterRoleBinding{},
-				"Role":        &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: operatorNamespace}},
-				"RoleBinding": &rbacv1.RoleBinding{ObjectMeta: metav1.ObjectMeta{Namespace: operatorNamespace}},
+				"Role":        &rbacv1.Role{Namespace: operatorNamespace},
+				"RoleBinding": &rbacv1.RoleBinding{Namespace: operatorNamespace},
 			}[kind.Kind]
 			if err := yaml.UnmarshalStrict([]byte(document), object); err != nil {
 				t.Fatalf("%s: %v", file, err)

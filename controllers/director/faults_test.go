@@ -13,7 +13,6 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/faulttest"
-	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
 )
 
@@ -27,7 +26,7 @@ func TestFailedRequests(t *testing.T) {
 			now := noon
 			reconcileOnce := once(t, &Reporter{
 				Client: api, Live: api, Node: "lb-1", Events: events.NewFakeRecorder(100), Now: func() time.Time { return now },
-				Director: &fakeStatus{pool: "one", DirectorOutcome: conditions.DirectorOutcome{TotalGroups: 1}},
+				Director: &fakeStatus{pool: "one", TotalGroups: 1},
 			})
 			return func() error {
 				now = now.Add(minReportInterval)
@@ -55,7 +54,7 @@ func TestFailedRequests(t *testing.T) {
 func TestFailedRequestsOfGossipKeys(t *testing.T) {
 	faulttest.Sweep(t, func(t *testing.T, run *faulttest.Run) func() error {
 		// The key is random, so Sweep compares only the Secret's metadata.
-		secrets := &metav1.PartialObjectMetadataList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "SecretList"}}
+		secrets := &metav1.PartialObjectMetadataList{APIVersion: "v1", Kind: "SecretList"}
 		api, director := newClient(t), &keyRecorder{}
 		keys := GossipKeys{Client: run.Wrap(api, secrets), Namespace: "lvs", Director: director}
 		return func() error {

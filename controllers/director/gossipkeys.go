@@ -92,11 +92,9 @@ func (k *GossipKeys) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 // create creates the Secret. If another director wins the race, its Secret causes an event.
 func (k *GossipKeys) create(ctx context.Context) error {
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: k.Namespace, Name: KeysSecret,
-			Labels: map[string]string{"app.kubernetes.io/name": "lvs-operator", ComponentLabel: ComponentDirector},
-		},
-		Data: map[string][]byte{KeysEntry: keylist.Format([][]byte{keylist.NewKey()})},
+		Namespace: k.Namespace, Name: KeysSecret,
+		Labels: map[string]string{"app.kubernetes.io/name": "lvs-operator", ComponentLabel: ComponentDirector},
+		Data:   map[string][]byte{KeysEntry: keylist.Format([][]byte{keylist.NewKey()})},
 	}
 	if err := k.Client.Create(ctx, secret); err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("creating Secret %s: %w", KeysSecret, err)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -39,7 +38,7 @@ func TestAllDirectorsUseTheFirstSecret(t *testing.T) {
 
 // The cache has not seen the Secret yet.
 func TestCreateKeepsExistingSecret(t *testing.T) {
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "lvs", Name: KeysSecret}}
+	secret := &corev1.Secret{Namespace: "lvs", Name: KeysSecret}
 	client := newClient(t, secret)
 	keys := GossipKeys{Client: client, Namespace: "lvs"}
 	if err := keys.create(t.Context()); err != nil {
@@ -54,8 +53,8 @@ func TestCreateKeepsExistingSecret(t *testing.T) {
 func TestEditedSecretIsUsedOnlyIfValid(t *testing.T) {
 	first, second := keylist.NewKey(), keylist.NewKey()
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "lvs", Name: KeysSecret},
-		Data:       map[string][]byte{KeysEntry: keylist.Format([][]byte{first})},
+		Namespace: "lvs", Name: KeysSecret,
+		Data: map[string][]byte{KeysEntry: keylist.Format([][]byte{first})},
 	}
 	client := newClient(t, secret)
 	recorder := events.NewFakeRecorder(10)

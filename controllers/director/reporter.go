@@ -120,12 +120,10 @@ func (r *Reporter) create(ctx context.Context, pool string, director *v1alpha1.D
 		return fmt.Errorf("reading node %s: %w", r.Node, err)
 	}
 	*director = v1alpha1.Director{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: r.Node,
-			OwnerReferences: []metav1.OwnerReference{{
-				APIVersion: "v1", Kind: "Node", Name: node.Name, UID: node.UID,
-			}},
-		},
+		Name: r.Node,
+		OwnerReferences: []metav1.OwnerReference{{
+			APIVersion: "v1", Kind: "Node", Name: node.Name, UID: node.UID,
+		}},
 		Spec: v1alpha1.DirectorSpec{NodeName: r.Node, DirectorPoolName: pool},
 	}
 	if err := r.Client.Create(ctx, director); err != nil && !apierrors.IsAlreadyExists(err) {

@@ -23,7 +23,7 @@ import (
 
 // readyServer returns a VirtualServer that a director announces.
 func readyServer(name, pool, director string) *v1alpha1.VirtualServer {
-	vs := &v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}}
+	vs := &v1alpha1.VirtualServer{Namespace: "shop", Name: name}
 	vs.Spec.DirectorPoolName = pool
 	for _, kind := range []string{v1alpha1.ConditionAccepted, v1alpha1.ConditionProgrammed, v1alpha1.ConditionReady} {
 		vs.Status.Conditions = append(vs.Status.Conditions, metav1.Condition{Type: kind, Status: metav1.ConditionTrue, Reason: kind, LastTransitionTime: metav1.Unix(1, 0)})
@@ -79,7 +79,7 @@ func newSite(t *testing.T) *site {
 		t.Fatal(err)
 	}
 	in := func(pool, node string) *v1alpha1.Director {
-		return &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: node}, Spec: v1alpha1.DirectorSpec{NodeName: node, DirectorPoolName: pool}}
+		return &v1alpha1.Director{Name: node, Spec: v1alpha1.DirectorSpec{NodeName: node, DirectorPoolName: pool}}
 	}
 	s := &site{t: t, web: readyServer("web", "default", "lb-2"), other: readyServer("other", "edge", "lb-3")}
 	s.WithWatch = fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(s.web, &v1alpha1.Director{}).

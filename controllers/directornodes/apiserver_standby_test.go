@@ -11,7 +11,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/events"
@@ -48,14 +47,14 @@ func wantExcludedStandby(t *testing.T, rights *rest.Config, s *apiserver.Server,
 	for _, name := range []string{"lb-1", "lb-2"} {
 		patchNode(t, s, name, fmt.Sprintf(`{"metadata": {"labels": {%q: null}, "annotations": {%q: null}}}`, label, v1alpha1.AnnotationChosenDirector))
 	}
-	if err := s.Client.Delete(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "cp"}}); err != nil {
+	if err := s.Client.Delete(t.Context(), &corev1.Node{Name: "cp"}); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func patchNode(t *testing.T, s *apiserver.Server, name, patch string) {
 	t.Helper()
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	node := &corev1.Node{Name: name}
 	if err := s.Client.Patch(t.Context(), node, client.RawPatch(types.MergePatchType, []byte(patch))); err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/rest"
@@ -34,10 +33,10 @@ const (
 func TestManagerChangesOnlyItsNodeLabels(t *testing.T) {
 	log.SetLogger(logr.Discard())
 	s := apiserver.New(t)
-	pool := &v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}, Spec: v1alpha1.DirectorPoolSpec{
+	pool := &v1alpha1.DirectorPool{Name: "default", Spec: v1alpha1.DirectorPoolSpec{
 		Allow: []v1alpha1.AllowRule{{Addresses: []v1alpha1.AddressRange{"192.0.2.200-192.0.2.220"}}},
 	}}
-	objects := append([]client.Object{&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, pool},
+	objects := append([]client.Object{&corev1.Namespace{Name: namespace}, pool},
 		apiserver.Manifests(t, namespace, "manager/rbac.yaml", "manager/admission.yaml")...)
 	for _, object := range objects {
 		if err := s.Client.Create(t.Context(), object); err != nil {
@@ -134,7 +133,7 @@ func wantOtherChangesDenied(t *testing.T, rights *rest.Config, s *apiserver.Serv
 		t.Fatal(err)
 	}
 	patch := func(text string) error {
-		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "far"}}
+		node := &corev1.Node{Name: "far"}
 		return manager.Patch(t.Context(), node, client.RawPatch(types.MergePatchType, []byte(text)), client.DryRunAll)
 	}
 	const cordon = `{"spec": {"unschedulable": true}}`

@@ -19,7 +19,7 @@ var now = time.Date(2026, 12, 20, 12, 0, 0, 0, time.UTC)
 // newNode returns a node whose Ready condition has had a status for the given time.
 func newNode(name string, status corev1.ConditionStatus, since time.Duration, change ...func(*corev1.Node)) corev1.Node {
 	node := corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelOSStable: "linux"}, Annotations: map[string]string{}},
+		Name: name, Labels: map[string]string{corev1.LabelOSStable: "linux"}, Annotations: map[string]string{},
 		Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{
 			{Type: corev1.NodeReady, Status: status, LastTransitionTime: metav1.NewTime(now.Add(-since))},
 		}},

@@ -105,7 +105,7 @@ func (c *choice) mayRun(node *corev1.Node) bool {
 	if c.affinity == nil {
 		return true
 	}
-	return c.affinity.Match(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node.Name, Labels: labels.Merge(node.Labels, c.labels)}})
+	return c.affinity.Match(&corev1.Node{Name: node.Name, Labels: labels.Merge(node.Labels, c.labels)})
 }
 
 // neededNetworks returns the addresses on whose networks a pool's directors must be, unless they can

@@ -9,7 +9,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -117,7 +116,7 @@ func fakeCluster(t *testing.T, nodes map[string]labelSet, chosen string) client.
 			t.Fatal(err)
 		}
 	}
-	builder := fake.NewClientBuilder().WithScheme(scheme).WithObjects(&v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}})
+	builder := fake.NewClientBuilder().WithScheme(scheme).WithObjects(&v1alpha1.DirectorPool{Name: "default"})
 	for name, labels := range nodes {
 		node := newNode(name, corev1.ConditionTrue, time.Hour)
 		maps.Copy(node.Labels, labels)

@@ -11,7 +11,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -28,7 +27,7 @@ func TestDrainWithAPIServer(t *testing.T) {
 	check := (&site{t: t}).check
 	owner, node := makeOwner(), makeNode("a")
 	for _, object := range []client.Object{
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, owner, node, makeNode("b"), makePool("one", map[string]string{"pool": "one"}),
+		&corev1.Namespace{Name: namespace}, owner, node, makeNode("b"), makePool("one", map[string]string{"pool": "one"}),
 	} {
 		check(api.Client.Create(ctx, object))
 	}

@@ -203,13 +203,11 @@ func (c *Controller) podFor(owner *corev1.Pod) *corev1.Pod {
 		}
 	}
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: owner.Namespace, Name: podName(owner),
-			Labels:      map[string]string{"app.kubernetes.io/name": "lvs-operator", director.ComponentLabel: Component},
-			Annotations: map[string]string{"cluster-autoscaler.kubernetes.io/safe-to-evict": "true"},
-			// Without a controller, kubectl drain demands --force. With this one, the pod goes with any version of the director.
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: owner.Name, UID: owner.UID, Controller: new(true)}},
-		},
+		Namespace: owner.Namespace, Name: podName(owner),
+		Labels:      map[string]string{"app.kubernetes.io/name": "lvs-operator", director.ComponentLabel: Component},
+		Annotations: map[string]string{"cluster-autoscaler.kubernetes.io/safe-to-evict": "true"},
+		// Without a controller, kubectl drain demands --force. With this one, the pod goes with any version of the director.
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: owner.Name, UID: owner.UID, Controller: new(true)}},
 		Spec: corev1.PodSpec{
 			NodeName: c.Node, HostNetwork: true, Containers: []corev1.Container{container},
 			TerminationGracePeriodSeconds: new(int64(math.Ceil(c.Delay.Seconds()))),

@@ -51,7 +51,7 @@ type site struct {
 
 func makeNode(name string) *corev1.Node {
 	return &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"pool": "one", "director": "true"}},
+		Name: name, Labels: map[string]string{"pool": "one", "director": "true"},
 		Status: corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{BootID: "1"}, Conditions: []corev1.NodeCondition{
 			{Type: corev1.NodeReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(noon.Add(-time.Hour))},
 		}},
@@ -59,7 +59,7 @@ func makeNode(name string) *corev1.Node {
 }
 
 func makeDirector(name string) *v1alpha1.Director {
-	d := &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.DirectorSpec{NodeName: name, DirectorPoolName: "one"}}
+	d := &v1alpha1.Director{Name: name, Spec: v1alpha1.DirectorSpec{NodeName: name, DirectorPoolName: "one"}}
 	d.Status.BootID = "1"
 	for kind, reason := range map[string]string{v1alpha1.ConditionReady: v1alpha1.ReasonReady, v1alpha1.ConditionConnectionsSynced: v1alpha1.ReasonWarmedUp} {
 		meta.SetStatusCondition(&d.Status.Conditions, metav1.Condition{Type: kind, Status: metav1.ConditionTrue, Reason: reason})
@@ -69,16 +69,14 @@ func makeDirector(name string) *v1alpha1.Director {
 
 func makePool(name string, selector map[string]string) *v1alpha1.DirectorPool {
 	return &v1alpha1.DirectorPool{
-		ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.DirectorPoolSpec{NodeSelector: metav1.LabelSelector{MatchLabels: selector}},
+		Name: name, Spec: v1alpha1.DirectorPoolSpec{NodeSelector: metav1.LabelSelector{MatchLabels: selector}},
 	}
 }
 
 func makeOwner() *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: "director-a", UID: "own",
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "DaemonSet", Name: "director", UID: "set", Controller: new(true)}},
-		},
+		Namespace: namespace, Name: "director-a", UID: "own",
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "DaemonSet", Name: "director", UID: "set", Controller: new(true)}},
 		Spec: corev1.PodSpec{
 			NodeName: "a", NodeSelector: map[string]string{"director": "true"},
 			ServiceAccountName: "director", ImagePullSecrets: []corev1.LocalObjectReference{{Name: "registry"}},

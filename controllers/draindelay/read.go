@@ -37,7 +37,7 @@ func (s *state) director(node string) *v1alpha1.Director {
 	if i := slices.IndexFunc(s.directors, func(d v1alpha1.Director) bool { return d.Name == node }); i >= 0 {
 		return &s.directors[i]
 	}
-	return &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: node}}
+	return &v1alpha1.Director{Name: node}
 }
 
 // read takes pods, Directors and Nodes from reader, and the membership in pools from the cache.

@@ -55,7 +55,7 @@ func (c cluster) run(ctx context.Context) {
 	follow(ctx, c, &appsv1.DaemonSetList{}, func(set *appsv1.DaemonSet) error {
 		var errs error
 		for _, node := range []string{"node-a", "node-b"} {
-			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: set.Namespace, GenerateName: "answers-", Labels: set.Spec.Template.Labels}, Spec: set.Spec.Template.Spec}
+			pod := &corev1.Pod{Namespace: set.Namespace, GenerateName: "answers-", Labels: set.Spec.Template.Labels, Spec: set.Spec.Template.Spec}
 			pod.Spec.NodeName = node
 			errs = errors.Join(errs, c.api.Create(ctx, pod))
 		}
@@ -98,10 +98,10 @@ func TestRunFindsTheNodeWhoseAnswersAreLost(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	own := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "test"}, Spec: corev1.PodSpec{
+	own := &corev1.Pod{Namespace: "default", Name: "test", Spec: corev1.PodSpec{
 		Containers: []corev1.Container{{Name: "test", Image: "manager", Command: []string{"/manager"}}},
 	}}
-	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "default"}}
+	account := &corev1.ServiceAccount{Namespace: "default", Name: "default"}
 	if err := errors.Join(client.IgnoreAlreadyExists(api.Create(t.Context(), account)), api.Create(t.Context(), own)); err != nil {
 		t.Fatal(err)
 	}

@@ -39,7 +39,7 @@ func TestFailedRequests(t *testing.T) {
 	if err := errors.Join(corev1.AddToScheme(scheme), appsv1.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
-	own := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "lvs", Name: "test"}, Spec: corev1.PodSpec{Containers: []corev1.Container{{}}}}
+	own := &corev1.Pod{Namespace: "lvs", Name: "test", Spec: corev1.PodSpec{Containers: []corev1.Container{{}}}}
 	faulttest.Sweep(t, func(t *testing.T, run *faulttest.Run) func() error {
 		api := fake.NewClientBuilder().WithScheme(scheme).WithInterceptorFuncs(interceptor.Funcs{Watch: watchSuccess}).Build()
 		var output strings.Builder

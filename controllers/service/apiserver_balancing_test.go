@@ -369,7 +369,7 @@ func testChecksAvoidHosts(t *testing.T, c testCluster) {
 }
 
 func testChecksOnHostNetwork(t *testing.T, c testCluster) {
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "worker"}}
+	node := &corev1.Node{Name: "worker"}
 	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.50"}}
 	c.must(c.Client.Create(t.Context(), node))
 	d := c.declaring(t, "healthChecks: [{type: HTTP, port: 9100}]")
@@ -405,7 +405,7 @@ func testAdmissionPolicy(t *testing.T, c testCluster) {
 func testPoolLimits(t *testing.T, c testCluster) {
 	d := c.declaring(t, "{scheduler: twos, connectionLimit: {perSecond: 5}}")
 	d.expect(applied, "", "twos limit=5")
-	pool := &v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
+	pool := &v1alpha1.DirectorPool{Name: "default"}
 	d.patch(pool, `{"spec": {"guard": "Disabled"}}`)
 	d.expect(refused, "connectionLimit requires the guard", "twos")
 	d.patch(pool, `{"spec": {"guard": "Enabled"}}`)

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -32,7 +31,7 @@ func (d declaring) expectBothFamilies(settings string) {
 }
 
 func testDualStack(t *testing.T, c testCluster) {
-	c.patch(&v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}},
+	c.patch(&v1alpha1.DirectorPool{Name: "default"},
 		`{"spec": {"allow": [{"name": "office", "services": "Automatic", "addresses": ["198.18.0.0/20", "2001:db8::/120"]}]}}`)
 	d := c.declaring(t, good)
 	d.expect(applied, "", goodSummary)

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -74,7 +73,7 @@ func TestOwnerThatRemovesAnnotationsCausesNoWriteLoop(t *testing.T) {
 // The manager's cache must keep external IPs, and the API server must accept the source ranges of a closed address.
 func TestExternalIPsAndOmittedFamiliesWithAnAPIServer(t *testing.T) {
 	c := newTestCluster(t)
-	c.patch(&v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}},
+	c.patch(&v1alpha1.DirectorPool{Name: "default"},
 		`{"spec": {"allow": [{"name": "office", "services": "Automatic", "addresses": ["198.18.0.0/20", "2001:db8::/120"]}]}}`)
 	c.must(c.create("inside", external("198.18.0.1")))
 	c.patch(web("inside"), `{"spec": {"type": "ClusterIP"}}`)

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
@@ -51,7 +50,7 @@ func TestSettingsApplyToExistingServices(t *testing.T) {
 	c.expectAddress("198.18.0.1", byKubeProxy, "web", "mail")
 
 	for _, network := range []string{"198.19.1", "198.19.2"} {
-		c.patch(&v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}},
+		c.patch(&v1alpha1.DirectorPool{Name: "default"},
 			`{"spec": {"allow": [{"name": "office", "services": "Automatic", "addresses": ["`+network+`.0/24"]}]}}`)
 		c.expectAddress(network+".1", byKubeProxy, "web", "mail")
 	}

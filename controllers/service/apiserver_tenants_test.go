@@ -16,7 +16,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/features"
@@ -45,7 +44,7 @@ func newTestCluster(t *testing.T) testCluster {
 		t.Fatal(err)
 	}
 	go announce(t.Context(), directors)
-	c.must(c.Client.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "noisy"}}))
+	c.must(c.Client.Create(t.Context(), &corev1.Namespace{Name: "noisy"}))
 	return c
 }
 
@@ -118,17 +117,17 @@ func TestEventsWakeWaitingServices(t *testing.T) {
 	c.must(c.Client.Delete(t.Context(), web("pinned")))
 	c.must(c.create("noisy/next", pinned("198.18.0.2")))
 	c.await("noisy/next", "AddressInUse")
-	c.must(c.Client.Delete(t.Context(), &v1alpha1.AddressClaim{ObjectMeta: metav1.ObjectMeta{Name: "198.18.0.2"}}))
+	c.must(c.Client.Delete(t.Context(), &v1alpha1.AddressClaim{Name: "198.18.0.2"}))
 	c.await("noisy/next", v1alpha1.ReasonAnnounced, "198.18.0.2")
 
 	c.must(c.create("outside", pinned("198.19.0.1")))
 	c.await("outside", "AddressNotAllowed")
-	c.patch(&v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, `{"spec": {"allow": [
+	c.patch(&v1alpha1.DirectorPool{Name: "default"}, `{"spec": {"allow": [
 		{"name": "office", "services": "Automatic", "addresses": ["198.18.0.0/15"]}]}}`)
 	c.await("outside", v1alpha1.ReasonAnnounced, "198.19.0.1")
 
 	// The cache drops what users add to a Service's VirtualServer. An update must keep it.
-	vs := &v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "any-198-18-0-3"}}
+	vs := &v1alpha1.VirtualServer{Namespace: "shop", Name: "any-198-18-0-3"}
 	c.patch(vs, `{"metadata": {"annotations": {"team": "a"}}, "spec": {"healthChecks": [{"name": "tcp", "type": "TCP"}]}}`)
 	c.patch(web("any"), fmt.Sprintf(`{"metadata": {"annotations": {%q: %q}}, "spec": {"loadBalancerSourceRanges": ["10.0.0.0/8"]}}`,
 		v1alpha1.AnnotationAddresses, strings.Repeat("x,", 60000)))

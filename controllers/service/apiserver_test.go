@@ -14,7 +14,6 @@ import (
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -148,8 +147,8 @@ func newManager(t *testing.T, s *apiserver.Server, configure ...func(*Controller
 func install(t *testing.T, api client.Client) {
 	t.Helper()
 	objects := []client.Object{
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}},
-		&v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}, Spec: v1alpha1.DirectorPoolSpec{
+		&corev1.Namespace{Name: namespace}, &corev1.Namespace{Name: "shop"},
+		&v1alpha1.DirectorPool{Name: "default", Spec: v1alpha1.DirectorPoolSpec{
 			Allow: []v1alpha1.AllowRule{{Name: "office", Services: v1alpha1.ServicesAutomatic, Addresses: []v1alpha1.AddressRange{"198.18.0.0/20"}}},
 		}},
 	}

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -60,7 +59,7 @@ func TestLocalWithoutChecksStaysWithKubeProxy(t *testing.T) {
 
 func newBGPFixture(t *testing.T, changes ...func(*corev1.Service)) *fixture {
 	s := newFixture(t, "192.0.2.0/24")
-	s.patch(&v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, `{"spec":{"bgp":{}}}`)
+	s.patch(&v1alpha1.DirectorPool{Name: "default"}, `{"spec":{"bgp":{}}}`)
 	s.create(web("web", changes...))
 	s.settle("web")
 	return s

@@ -18,7 +18,7 @@ import (
 // endpoints returns a slice of the Service web with one endpoint, which is a pod or not.
 func endpoints(addr string, pod bool) *discoveryv1.EndpointSlice {
 	slice := &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Namespace: "shop", Name: "web-1", Labels: map[string]string{discoveryv1.LabelServiceName: "web"}},
+		Namespace: "shop", Name: "web-1", Labels: map[string]string{discoveryv1.LabelServiceName: "web"},
 		AddressType: discoveryv1.AddressTypeIPv4, Endpoints: []discoveryv1.Endpoint{{Addresses: []string{addr}}},
 	}
 	if pod {
@@ -97,7 +97,7 @@ func TestForwardingMethodForPods(t *testing.T) {
 			s := newFixture(t, "192.0.2.0/24")
 			s.create(tc.service, endpoints("10.244.1.7", true))
 			if tc.cilium != nil {
-				s.create(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: cilium.Config.Namespace, Name: cilium.Config.Name}, Data: tc.cilium})
+				s.create(&corev1.ConfigMap{Namespace: cilium.Config.Namespace, Name: cilium.Config.Name, Data: tc.cilium})
 			}
 			mode := corev1.LoadBalancerIPModeProxy
 			if tc.want == proxy {

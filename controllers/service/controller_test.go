@@ -48,10 +48,10 @@ func newFixture(t *testing.T, ranges ...v1alpha1.AddressRange) *fixture {
 	s.api = fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(&corev1.Service{}, &v1alpha1.VirtualServer{}, &v1alpha1.DirectorPool{}).
 		WithIndex(&v1alpha1.VirtualServer{}, serviceIndex, indexService).WithIndex(&v1alpha1.VirtualServer{}, addressIndex, indexAddresses).
 		WithIndex(&discoveryv1.EndpointSlice{}, serviceIndex, indexEndpoints).WithObjects(&v1alpha1.DirectorPool{
-		ObjectMeta: metav1.ObjectMeta{Name: "default"},
-		Spec:       v1alpha1.DirectorPoolSpec{Allow: []v1alpha1.AllowRule{{Name: "office", Services: v1alpha1.ServicesAutomatic, Addresses: ranges}}},
+		Name: "default",
+		Spec: v1alpha1.DirectorPoolSpec{Allow: []v1alpha1.AllowRule{{Name: "office", Services: v1alpha1.ServicesAutomatic, Addresses: ranges}}},
 	}).Build()
-	s.create(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}})
+	s.create(&corev1.Namespace{Name: "shop"})
 	s.restart()
 	return s
 }
@@ -83,7 +83,7 @@ func keyOf(name string) types.NamespacedName {
 func web(name string, change ...func(*corev1.Service)) *corev1.Service {
 	key := keyOf(name)
 	service := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name, UID: types.UID("uid-" + name), Annotations: map[string]string{}},
+		Namespace: key.Namespace, Name: key.Name, UID: types.UID("uid-" + name), Annotations: map[string]string{},
 		Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, IPFamilies: []corev1.IPFamily{corev1.IPv4Protocol},
 			Ports: []corev1.ServicePort{{Name: "http", Port: 80, Protocol: corev1.ProtocolTCP}},
@@ -252,7 +252,7 @@ func TestUnmanagedServicesAreUnchanged(t *testing.T) {
 func TestOnlyAddressesOnNodeNetworksAreAllocated(t *testing.T) {
 	s := newFixture(t, "192.0.2.0/24", "198.51.100.7")
 	s.controller.Nodes.Set(&v1alpha1.RealServerNode{
-		ObjectMeta: metav1.ObjectMeta{Name: "w-1"}, Status: v1alpha1.RealServerNodeStatus{Addresses: []string{"192.0.2.65/26", "10.244.1.1/32"}},
+		Name: "w-1", Status: v1alpha1.RealServerNodeStatus{Addresses: []string{"192.0.2.65/26", "10.244.1.1/32"}},
 	})
 	requesting := func(addr string) func(*corev1.Service) {
 		return func(s *corev1.Service) { s.Annotations[v1alpha1.AnnotationAddresses] = addr }
@@ -269,7 +269,7 @@ func TestOnlyAddressesOnNodeNetworksAreAllocated(t *testing.T) {
 func TestUnreachableRangeIsReported(t *testing.T) {
 	s := newFixture(t, "198.51.100.0/24")
 	s.controller.Nodes.Set(&v1alpha1.RealServerNode{
-		ObjectMeta: metav1.ObjectMeta{Name: "w-1"}, Status: v1alpha1.RealServerNodeStatus{Addresses: []string{"192.0.2.65/26"}},
+		Name: "w-1", Status: v1alpha1.RealServerNodeStatus{Addresses: []string{"192.0.2.65/26"}},
 	})
 	s.create(web("web"))
 	s.settle("web")
@@ -304,7 +304,7 @@ func TestUsedAddressesAreCounted(t *testing.T) {
 	s := newFixture(t, "192.0.2.10-192.0.2.11", "192.0.2.64/28")
 	counter := &Counter{Client: s.api, Now: func() time.Time { return s.now }}
 	count := func() (string, time.Duration) {
-		result, err := counter.Reconcile(t.Context(), reconcile.Request{NamespacedName: types.NamespacedName{Name: "default"}})
+		result, err := counter.Reconcile(t.Context(), reconcile.Request{Name: "default"})
 		var pool v1alpha1.DirectorPool
 		if err := errors.Join(err, s.api.Get(t.Context(), client.ObjectKey{Name: "default"}, &pool)); err != nil {
 			t.Fatal(err)
@@ -431,7 +431,7 @@ func TestStatusOverwritesAreLimited(t *testing.T) {
 func TestNameConflictAndRemovedLabel(t *testing.T) {
 	s := newFixture(t, "192.0.2.9-192.0.2.11")
 	s.create(&v1alpha1.VirtualServer{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web-192-0-2-10"}, Spec: v1alpha1.VirtualServerSpec{Addresses: []v1alpha1.IPAddress{"192.0.2.9"}},
+		Namespace: "shop", Name: "web-192-0-2-10", Spec: v1alpha1.VirtualServerSpec{Addresses: []v1alpha1.IPAddress{"192.0.2.9"}},
 	})
 	s.create(web("web"))
 	name := types.NamespacedName{Namespace: "shop", Name: "web"}

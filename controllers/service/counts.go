@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
@@ -49,7 +48,7 @@ func (c *Counter) SetupWithManager(mgr manager.Manager) error {
 		if !ok {
 			return nil
 		}
-		return []reconcile.Request{{NamespacedName: types.NamespacedName{Name: claim.Spec.DirectorPoolName}}}
+		return []reconcile.Request{{Name: claim.Spec.DirectorPoolName}}
 	})
 	err := builder.ControllerManagedBy(mgr).Named("counts").
 		WithOptions(controller.Options{MaxConcurrentReconciles: 1}).

@@ -84,11 +84,11 @@ func TestSwitchingTheDefaultMethodKeepsAddresses(t *testing.T) {
 		port.TargetPort.IntVal = port.Port
 		service.Spec.Ports = append(service.Spec.Ports, port)
 	}
-	director := &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: "capable"}}
+	director := &v1alpha1.Director{Name: "capable"}
 	director.Spec.DirectorPoolName = "default"
 	director.Status.Capabilities = []v1alpha1.Capability{v1alpha1.CapabilityPortRanges}
 	s.create(service, director)
-	s.patch(&v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, `{"spec":{"bgp":{}}}`)
+	s.patch(&v1alpha1.DirectorPool{Name: "default"}, `{"spec":{"bgp":{}}}`)
 	s.wantMethod("", byDirectors)
 	if spec := s.servers()[0].Spec; len(spec.Ports) != 2 || spec.Scheduler != v1alpha1.SchedulerMaglevHashing {
 		t.Fatalf("got %+v, want a port, a range and the scheduler mh", spec)

@@ -7,7 +7,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/service/forwarding"
@@ -65,7 +64,7 @@ func TestMistakeNeitherLiftsNorDelaysADenial(t *testing.T) {
 // Directors would reject the whole VirtualServer.
 func TestDeniedSourcesRequireTheGuard(t *testing.T) {
 	s := newFixture(t, "192.0.2.1")
-	s.patch(&v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, `{"spec":{"guard":"Disabled"}}`)
+	s.patch(&v1alpha1.DirectorPool{Name: "default"}, `{"spec":{"guard":"Disabled"}}`)
 	s.create(web("web", balanced("deniedSources: [10.0.0.1]")))
 	s.wantDenied("")
 	s.wantWarning("deniedSources requires the guard")

@@ -180,7 +180,7 @@ func TestAddressesThatDoNotFollow(t *testing.T) {
 func TestMissingPoolMovesNothing(t *testing.T) {
 	s := newFollowingFixture(t, newRange)
 	// Pools are used in the order of their names.
-	second := &v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "branch"}}
+	second := &v1alpha1.DirectorPool{Name: "branch"}
 	second.Spec.Allow = []v1alpha1.AllowRule{automatic("branch", oldRange)}
 	s.create(second, web("web"))
 	s.settle("web")
@@ -245,7 +245,7 @@ func TestFullRangeLeavesTheOldAddress(t *testing.T) {
 func TestUnreachableRangeLeavesTheOldAddress(t *testing.T) {
 	s := newFollowingFixture(t, oldRange)
 	s.controller.Nodes.Set(&v1alpha1.RealServerNode{
-		ObjectMeta: metav1.ObjectMeta{Name: "w-1"}, Status: v1alpha1.RealServerNodeStatus{Addresses: []string{"192.0.2.65/24"}},
+		Name: "w-1", Status: v1alpha1.RealServerNodeStatus{Addresses: []string{"192.0.2.65/24"}},
 	})
 	s.create(web("web"))
 	s.settle("web")

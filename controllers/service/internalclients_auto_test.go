@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -46,8 +45,8 @@ func TestAutoFollowsTheServiceAndTheCluster(t *testing.T) {
 	checked := declares("healthChecks: [{type: TCP}]")
 	restricted := func(s *corev1.Service) { s.Spec.LoadBalancerSourceRanges = []string{"10.0.0.0/8"} }
 	replaced := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: cilium.Config.Namespace, Name: cilium.Config.Name},
-		Data:       map[string]string{"kube-proxy-replacement": "true"},
+		Namespace: cilium.Config.Namespace, Name: cilium.Config.Name,
+		Data: map[string]string{"kube-proxy-replacement": "true"},
 	}
 	for name, tc := range map[string]struct {
 		objects []client.Object
@@ -67,7 +66,7 @@ func TestAutoFollowsTheServiceAndTheCluster(t *testing.T) {
 	}
 	t.Run("no guard", func(t *testing.T) {
 		s := newAutoFixture(t, web("web"))
-		s.patch(&v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, `{"spec":{"guard":"Disabled"}}`)
+		s.patch(&v1alpha1.DirectorPool{Name: "default"}, `{"spec":{"guard":"Disabled"}}`)
 		s.wantAuto(byDirectors)
 	})
 	t.Run("egress", func(t *testing.T) {
@@ -85,7 +84,7 @@ func TestAutoKeepsPortRanges(t *testing.T) {
 		port.TargetPort.IntVal = port.Port
 		service.Spec.Ports = append(service.Spec.Ports, port)
 	}
-	director := &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: "capable"}}
+	director := &v1alpha1.Director{Name: "capable"}
 	director.Spec.DirectorPoolName = "default"
 	director.Status.Capabilities = []v1alpha1.Capability{v1alpha1.CapabilityPortRanges}
 	s := newAutoFixture(t, service, director)

@@ -22,7 +22,7 @@ func policyLocal(s *corev1.Service) {
 func directorsWith(modes ...v1alpha1.KubeProxyMode) []client.Object {
 	var all []client.Object
 	for i, mode := range modes {
-		all = append(all, &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("lb-", i)}, Status: v1alpha1.DirectorStatus{KubeProxyMode: mode}})
+		all = append(all, &v1alpha1.Director{Name: fmt.Sprint("lb-", i), Status: v1alpha1.DirectorStatus{KubeProxyMode: mode}})
 	}
 	return all
 }
@@ -37,7 +37,7 @@ func (s *fixture) patch(object client.Object, patch string) {
 func TestInternalClients(t *testing.T) {
 	const rules = v1alpha1.KubeProxyIPTables
 	replaced := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: cilium.Config.Namespace, Name: cilium.Config.Name}, Data: map[string]string{"kube-proxy-replacement": "true"},
+		Namespace: cilium.Config.Namespace, Name: cilium.Config.Name, Data: map[string]string{"kube-proxy-replacement": "true"},
 	}
 	forSome := func(s *corev1.Service) { s.Spec.LoadBalancerSourceRanges = []string{"10.0.0.0/8"} }
 	for name, tc := range map[string]struct {
@@ -78,7 +78,7 @@ func TestIPModeFollowsEachEdit(t *testing.T) {
 		s.patch(web("web"), `{"spec":{"externalTrafficPolicy":"Local"}}`)
 		s.wantMethod("", corev1.LoadBalancerIPModeVIP)
 	}
-	s.patch(&v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, `{"spec":{"guard":"Disabled"}}`)
+	s.patch(&v1alpha1.DirectorPool{Name: "default"}, `{"spec":{"guard":"Disabled"}}`)
 	s.wantMethod("", corev1.LoadBalancerIPModeProxy)
 }
 
@@ -102,8 +102,8 @@ func TestProxyInternalClients(t *testing.T) {
 	const vip, proxy = corev1.LoadBalancerIPModeVIP, corev1.LoadBalancerIPModeProxy
 	replaced := func() []client.Object {
 		return []client.Object{&corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: cilium.Config.Namespace, Name: cilium.Config.Name},
-			Data:       map[string]string{"kube-proxy-replacement": "true"},
+			Namespace: cilium.Config.Namespace, Name: cilium.Config.Name,
+			Data: map[string]string{"kube-proxy-replacement": "true"},
 		}}
 	}
 	direct := annotated(v1alpha1.AnnotationForwardingMethod, "DR")

@@ -34,16 +34,16 @@ func TestFreeAddressesAreThoseThatServicesGet(t *testing.T) {
 	type ranges = []v1alpha1.AddressRange
 	onNode := func(s *fixture) {
 		s.controller.Nodes.Set(&v1alpha1.RealServerNode{
-			ObjectMeta: metav1.ObjectMeta{Name: "w-1"}, Status: v1alpha1.RealServerNodeStatus{Addresses: []string{"192.0.2.125/25"}},
+			Name: "w-1", Status: v1alpha1.RealServerNodeStatus{Addresses: []string{"192.0.2.125/25"}},
 		})
 	}
 	inVirtualServer := func(s *fixture) {
-		vs := &v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "own"}}
+		vs := &v1alpha1.VirtualServer{Namespace: "shop", Name: "own"}
 		vs.Spec.Addresses = []v1alpha1.IPAddress{"192.0.2.2"}
 		s.create(vs)
 	}
 	inAnotherPool := func(s *fixture) {
-		pool := &v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "branch"}}
+		pool := &v1alpha1.DirectorPool{Name: "branch"}
 		pool.Spec.Allow = []v1alpha1.AllowRule{automatic("branch", "192.0.2.1")}
 		s.create(pool, web("early"))
 		s.settle("early")
@@ -94,7 +94,7 @@ func TestFreeAddressesOfALargeRange(t *testing.T) {
 func TestFreeAddressesIgnoreAnUnreachableFamily(t *testing.T) {
 	s := newFixture(t, "192.0.2.1-192.0.2.10", "2001:db8::/120")
 	s.controller.Nodes.Set(&v1alpha1.RealServerNode{
-		ObjectMeta: metav1.ObjectMeta{Name: "w-1"}, Status: v1alpha1.RealServerNodeStatus{Addresses: []string{"192.0.2.125/24"}},
+		Name: "w-1", Status: v1alpha1.RealServerNodeStatus{Addresses: []string{"192.0.2.125/24"}},
 	})
 	s.create(web("web"))
 	s.settle("web")

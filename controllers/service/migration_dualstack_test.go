@@ -64,7 +64,7 @@ func TestProxyEntriesOfBothFamiliesAreReplaced(t *testing.T) {
 // K3s's Traefik on a dual-stack cluster, with an IPv4 range.
 func TestNodeAddressesOfBothFamiliesAreReplaced(t *testing.T) {
 	s := newFixture(t, "192.0.2.10-192.0.2.13")
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}, Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{
+	node := &corev1.Node{Name: "n1", Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{
 		{Type: corev1.NodeInternalIP, Address: "192.0.2.2"}, {Type: corev1.NodeInternalIP, Address: "2001:db8::2"},
 	}}}
 	s.create(node, web("web", existing("192.0.2.2", "2001:db8::2"), preferDualStack))
@@ -161,7 +161,7 @@ func TestAddressThatAnotherServiceCanGetIsNotKept(t *testing.T) {
 // K3s publishes the addresses of nodes, which no Service can get even if a range covers them.
 func TestNodeAddressInsideARangeStaysUntilItsSuccessorIsAnnounced(t *testing.T) {
 	s := newFixture(t, "192.0.2.10-192.0.2.13", "2001:db8::1-2001:db8::ff")
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+	node := &corev1.Node{Name: "n1"}
 	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.2"}, {Type: corev1.NodeInternalIP, Address: "2001:db8::2"}}
 	s.create(node, web("web", existing("192.0.2.2", "2001:db8::2"), preferDualStack))
 	s.controller.Nodes.Set(node)

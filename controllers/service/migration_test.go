@@ -69,7 +69,7 @@ func (s *fixture) onInterface(vips ...string) {
 		addrs = append(addrs, netip.PrefixFrom(addr, addr.BitLen()).String())
 	}
 	s.controller.Nodes.Set(&v1alpha1.RealServerNode{
-		ObjectMeta: metav1.ObjectMeta{Name: "n1"}, Status: v1alpha1.RealServerNodeStatus{Addresses: addrs},
+		Name: "n1", Status: v1alpha1.RealServerNodeStatus{Addresses: addrs},
 	})
 }
 
@@ -192,8 +192,8 @@ func TestAddressInNodeStatusIsReplacedWithWarning(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newMigration(t)
 			node := &corev1.Node{
-				ObjectMeta: metav1.ObjectMeta{Name: "n1"},
-				Status:     corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: addr}}},
+				Name:   "n1",
+				Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: addr}}},
 			}
 			s.create(node, web("web", existing(addr)))
 			s.controller.Nodes.Set(node)

@@ -11,7 +11,7 @@ import (
 
 func TestRangeWithServiceSelector(t *testing.T) {
 	s := newFixture(t)
-	s.patch(&v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, `{"spec": {"allow": [
+	s.patch(&v1alpha1.DirectorPool{Name: "default"}, `{"spec": {"allow": [
 		{"services": "Automatic", "addresses": ["198.51.100.0/24"], "serviceSelector": {"matchLabels": {"tier": "public"}}},
 		{"services": "Automatic", "addresses": ["192.0.2.0/24"]}]}}`)
 	s.create(web("plain"), web("public", func(s *corev1.Service) { s.Labels = map[string]string{"tier": "public"} }))

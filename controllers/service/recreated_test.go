@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
@@ -22,7 +21,7 @@ func TestServiceRecreatedAfterItsRangeWasReplaced(t *testing.T) {
 			s := newFixture(t, "192.0.2.100")
 			s.create(web("web"))
 			s.settle("web")
-			s.patch(&v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}},
+			s.patch(&v1alpha1.DirectorPool{Name: "default"},
 				`{"spec":{"allow":[{"name":"office","services":"Automatic","addresses":["192.0.2.110-192.0.2.113"]}]}}`)
 			s.settle("web")
 			s.want("web", "192.0.2.100")

@@ -11,7 +11,7 @@ import (
 
 func TestUninstallationWithdrawsAddressReady(t *testing.T) {
 	s := newFixture(t, "192.0.2.1")
-	pool, director := &v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, directorIn("lb-1", "default")
+	pool, director := &v1alpha1.DirectorPool{Name: "default"}, directorIn("lb-1", "default")
 	s.create(web("web"), director)
 	s.settle("web")
 	s.patch(pool, `{"metadata":{"annotations":{"lvs-operator.io/removal":"uid"}}}`)

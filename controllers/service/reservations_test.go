@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
@@ -34,8 +33,8 @@ func TestReservedAddressIsNotAssigned(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newFixture(t)
 			s.controller.Nodes.Set(&v1alpha1.RealServerNode{
-				ObjectMeta: metav1.ObjectMeta{Name: "w-1"},
-				Status:     v1alpha1.RealServerNodeStatus{Addresses: []string{"192.0.2.250/24", "2001:db8::2/64"}},
+				Name:   "w-1",
+				Status: v1alpha1.RealServerNodeStatus{Addresses: []string{"192.0.2.250/24", "2001:db8::2/64"}},
 			})
 			s.setAllow(automatic("office", tc.automatic...), onRequest("mail", tc.onRequest...))
 			service := web("web")

@@ -16,8 +16,8 @@ import (
 func userServer(name, addr string) *v1alpha1.VirtualServer {
 	key := keyOf(name)
 	return &v1alpha1.VirtualServer{
-		ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name, Generation: 1},
-		Spec:       v1alpha1.VirtualServerSpec{Addresses: []v1alpha1.IPAddress{v1alpha1.IPAddress(addr)}},
+		Namespace: key.Namespace, Name: key.Name, Generation: 1,
+		Spec: v1alpha1.VirtualServerSpec{Addresses: []v1alpha1.IPAddress{v1alpha1.IPAddress(addr)}},
 	}
 }
 
@@ -55,14 +55,14 @@ func TestWhichVirtualServersReserveAnAddress(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newFixture(t)
-			s.patch(&v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, `{"spec": {"allow": [{"services": "Automatic",
+			s.patch(&v1alpha1.DirectorPool{Name: "default"}, `{"spec": {"allow": [{"services": "Automatic",
 				"addresses": ["192.0.2.0/24"], "namespaceSelector": {"matchExpressions": [{"key": "outside", "operator": "DoesNotExist"}]}}]}}`)
 			vs := userServer("a/mine", "192.0.2.1")
 			if tc.change != nil {
 				tc.change(vs)
 			}
-			s.create(vs, web("web"), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "a"}},
-				&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "outsider", Labels: map[string]string{"outside": "true"}}})
+			s.create(vs, web("web"), &corev1.Namespace{Name: "a"},
+				&corev1.Namespace{Name: "outsider", Labels: map[string]string{"outside": "true"}})
 			if tc.rejected != "" {
 				s.reject("a/mine", tc.rejected, "rejected")
 			}

@@ -33,14 +33,12 @@ func (view *serviceView) desiredServer(addr netip.Addr, pool string, ports []ipa
 	service := view.service
 	policy := cmp.Or(service.Spec.ExternalTrafficPolicy, corev1.ServiceExternalTrafficPolicyCluster)
 	vs := &v1alpha1.VirtualServer{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: service.Namespace, Name: serverName(service.Name, addr),
-			Labels:      map[string]string{v1alpha1.LabelService: service.Name},
-			Annotations: map[string]string{v1alpha1.AnnotationTrafficPolicy: string(policy)},
-			OwnerReferences: []metav1.OwnerReference{{
-				APIVersion: "v1", Kind: "Service", Name: service.Name, UID: service.UID, Controller: new(true), BlockOwnerDeletion: new(false),
-			}},
-		},
+		Namespace: service.Namespace, Name: serverName(service.Name, addr),
+		Labels:      map[string]string{v1alpha1.LabelService: service.Name},
+		Annotations: map[string]string{v1alpha1.AnnotationTrafficPolicy: string(policy)},
+		OwnerReferences: []metav1.OwnerReference{{
+			APIVersion: "v1", Kind: "Service", Name: service.Name, UID: service.UID, Controller: new(true), BlockOwnerDeletion: new(false),
+		}},
 		Spec: v1alpha1.VirtualServerSpec{
 			DirectorPoolName: pool, Addresses: []v1alpha1.IPAddress{v1alpha1.IPAddress(addr.String())},
 			ServiceName: service.Name, Scheduler: v1alpha1.SchedulerWeightedRoundRobin, SourceRanges: sourceRanges(service, addr),

@@ -55,8 +55,8 @@ func (c *Controller) writeClaim(ctx context.Context, view *serviceView, step dec
 			return nil
 		}
 		created := &v1alpha1.AddressClaim{
-			ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.AddressClaimName(step.Addr)},
-			Spec:       specOf(step.Addr, ipam.Claim{}.After(step.Step, view.name, c.Now())),
+			Name: v1alpha1.AddressClaimName(step.Addr),
+			Spec: specOf(step.Addr, ipam.Claim{}.After(step.Step, view.name, c.Now())),
 		}
 		// The claim is named after its address. If two managers choose the same address, the API server therefore lets
 		// only one of them create it.

@@ -104,7 +104,7 @@ func startController(t *testing.T, s *apiserver.Server) {
 	const namespace = "lvs-operator-system"
 	log.SetLogger(logr.Discard())
 	objects := []client.Object{
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}},
+		&corev1.Namespace{Name: namespace}, &corev1.Namespace{Name: "shop"},
 	}
 	for _, object := range append(objects, apiserver.Manifests(t, namespace, "manager/rbac.yaml", "manager/admission-services.yaml")...) {
 		if err := s.Client.Create(t.Context(), object); err != nil {

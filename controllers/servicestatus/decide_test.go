@@ -28,21 +28,21 @@ func condition(kind string, status metav1.ConditionStatus, reason string) metav1
 func working() observation {
 	return observation{
 		service: &corev1.Service{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"},
-			Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{{Name: "http", Port: 80}}},
+			Namespace: "shop", Name: "web",
+			Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{{Name: "http", Port: 80}}},
 			Status: corev1.ServiceStatus{Conditions: []metav1.Condition{
 				condition(v1alpha1.ConditionAddressReady, "True", v1alpha1.ReasonAnnounced),
 			}},
 		},
 		servers: []v1alpha1.VirtualServer{{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web-192-0-2-1", Generation: 1},
+			Namespace: "shop", Name: "web-192-0-2-1", Generation: 1,
 			Spec: v1alpha1.VirtualServerSpec{
 				Addresses: []v1alpha1.IPAddress{"192.0.2.1"}, Ports: []v1alpha1.Port{{Name: "http", Port: 80}}, ServiceName: "web",
 			},
 			Status: v1alpha1.VirtualServerStatus{Conditions: []metav1.Condition{condition("Ready", "True", "Ready")}},
 		}},
 		slices: []discoveryv1.EndpointSlice{{
-			ObjectMeta:  metav1.ObjectMeta{Namespace: "shop", Name: "web", Labels: map[string]string{discoveryv1.LabelServiceName: "web"}},
+			Namespace: "shop", Name: "web", Labels: map[string]string{discoveryv1.LabelServiceName: "web"},
 			AddressType: discoveryv1.AddressTypeIPv4,
 			Ports:       []discoveryv1.EndpointPort{{Name: new("http"), Port: new(int32(8080))}},
 			Endpoints:   []discoveryv1.Endpoint{{Addresses: []string{"10.244.0.5"}, NodeName: new("node-1")}},
@@ -52,7 +52,7 @@ func working() observation {
 
 func lossyNode(name string) v1alpha1.RealServerNode {
 	return v1alpha1.RealServerNode{
-		ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.RealServerNodeSpec{NodeName: name},
+		Name: name, Spec: v1alpha1.RealServerNodeSpec{NodeName: name},
 		Status: v1alpha1.RealServerNodeStatus{
 			VirtualServers: []string{"shop/web-192-0-2-1"},
 			Conditions:     []metav1.Condition{condition(v1alpha1.ConditionConnectionsTracked, "False", v1alpha1.ReasonAnswersLost)},

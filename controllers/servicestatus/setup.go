@@ -95,7 +95,7 @@ func (c *Controller) affectedServices(ctx context.Context, node client.Object) [
 			continue
 		}
 		if owner := owningService(&vs); owner != nil {
-			requests = append(requests, reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: owner.Name}})
+			requests = append(requests, reconcile.Request{Namespace: namespace, Name: owner.Name})
 		}
 	}
 	return requests
@@ -106,5 +106,5 @@ func serviceOfSlice(_ context.Context, slice client.Object) []reconcile.Request 
 	if name == "" {
 		return nil
 	}
-	return []reconcile.Request{{NamespacedName: types.NamespacedName{Namespace: slice.GetNamespace(), Name: name}}}
+	return []reconcile.Request{{Namespace: slice.GetNamespace(), Name: name}}
 }

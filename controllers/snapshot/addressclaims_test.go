@@ -12,7 +12,7 @@ import (
 
 func TestAddressClaimAppliesToVirtualServerWithoutLabel(t *testing.T) {
 	const vip = "192.168.11.200"
-	claim := &v1alpha1.AddressClaim{ObjectMeta: metav1.ObjectMeta{Name: vip}, Spec: v1alpha1.AddressClaimSpec{
+	claim := &v1alpha1.AddressClaim{Name: vip, Spec: v1alpha1.AddressClaimSpec{
 		Address: vip, DirectorPoolName: "default", Holders: []v1alpha1.AddressHolder{{Namespace: "other", Service: "web"}},
 	}}
 	c := read(t, all|AddressClaims, snapshottest.Cluster(claim, snapshottest.Server("web", vip))...)

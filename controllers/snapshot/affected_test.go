@@ -165,7 +165,7 @@ func TestSetReportsKeysOfForwardedPods(t *testing.T) {
 
 func TestNodeStateAffectsItsPods(t *testing.T) {
 	p := mixedCluster(t, snapshottest.Pod("web-1", "web", "node-1", "10.0.0.1"), snapshottest.Pod("mail-1", "mail", "node-2", "10.0.0.2"))
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-2"}}
+	node := &corev1.Node{Name: "node-2"}
 	drained := node.DeepCopy()
 	drained.Annotations = map[string]string{v1alpha1.AnnotationState: "Drained"}
 	heartbeat := drained.DeepCopy()
@@ -261,7 +261,7 @@ func TestVirtualServerAffectsConnectedKeys(t *testing.T) {
 	a, b := snapshottest.Server("a", "192.168.11.200", "192.168.11.201"), snapshottest.Server("b", "192.168.11.201", "192.168.11.202")
 	cluster := read(t, 0, snapshottest.Cluster(a, b, snapshottest.Server("c", "192.168.11.203"))...)
 	wantAffected(t, cluster.Delete(t.Context(), a).Keys, "192.168.11.200", "192.168.11.201", "192.168.11.202")
-	labeled := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop", Labels: map[string]string{"team": "a"}}}
+	labeled := &corev1.Namespace{Name: "shop", Labels: map[string]string{"team": "a"}}
 	wantAffected(t, cluster.Set(t.Context(), labeled).Keys, "192.168.11.201", "192.168.11.202", "192.168.11.203")
 	wantAffected(t, cluster.Set(t.Context(), labeled).Keys)
 }

@@ -65,7 +65,7 @@ func TestAHandoverWaitsForTheRollout(t *testing.T) {
 		Conditions:   []metav1.Condition{{Type: v1alpha1.ConditionReady, Status: metav1.ConditionTrue}},
 	}})
 	for alive, waits := range map[metav1.ConditionStatus]bool{metav1.ConditionTrue: true, metav1.ConditionFalse: false} {
-		old := &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: "worker"}}
+		old := &v1alpha1.Director{Name: "worker"}
 		old.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionAlive, Status: alive}}
 		nodes.Set(old)
 		if got := nodes.ControlPlaneProblem(""); (got != "") != waits {

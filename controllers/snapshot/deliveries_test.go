@@ -5,8 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot/snapshottest"
 )
@@ -18,7 +16,7 @@ func TestNodeAffectsOnlyItsOwnPodsAndThoseOfRivals(t *testing.T) {
 		node.Status.Addresses = []string{address, dnsCache}
 		return node
 	}
-	director := &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: "lb-9"}, Spec: v1alpha1.DirectorSpec{DirectorPoolName: "default"}}
+	director := &v1alpha1.Director{Name: "lb-9", Spec: v1alpha1.DirectorSpec{DirectorPoolName: "default"}}
 	director.Status.Address, director.Status.Addresses = "192.168.11.9", []string{"192.168.11.9/24"}
 	c := mixedCluster(t, director, agent("node-1", "192.168.11.31/24"), agent("node-2", "192.168.11.32/24"),
 		snapshottest.Pod("web-1", "web", "node-1", "10.0.0.1"), snapshottest.Pod("mail-1", "mail", "node-2", "10.0.0.2"))

@@ -6,7 +6,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot/snapshottest"
@@ -25,7 +24,7 @@ type hostPortSite struct {
 func newHostPortSite() hostPortSite {
 	s := hostPortSite{
 		vs: snapshottest.WithService("web", "web", "192.168.11.200"), pod: snapshottest.Pod("ingress", "ingress", "lb-1", "10.0.0.1"),
-		director: &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: "lb-1"}, Spec: v1alpha1.DirectorSpec{DirectorPoolName: "default"}},
+		director: &v1alpha1.Director{Name: "lb-1", Spec: v1alpha1.DirectorSpec{DirectorPoolName: "default"}},
 	}
 	s.vs.Spec.InternalClients = v1alpha1.InternalClientsClusterProxy
 	s.vs.Spec.Ports = []v1alpha1.Port{{Name: "http", Port: 80, Protocol: "TCP"}, {Name: "https", Port: 443, Protocol: "TCP"}}

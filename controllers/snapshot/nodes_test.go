@@ -101,7 +101,7 @@ func TestDirectorAffectsServersWithItsAddresses(t *testing.T) {
 
 func TestNodeStoreReservesNodeAddresses(t *testing.T) {
 	node := func(name string, addresses ...corev1.NodeAddress) *corev1.Node {
-		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{Addresses: addresses}}
+		return &corev1.Node{Name: name, Status: corev1.NodeStatus{Addresses: addresses}}
 	}
 	internal := func(addr string) corev1.NodeAddress {
 		return corev1.NodeAddress{Type: corev1.NodeInternalIP, Address: addr}

@@ -70,7 +70,7 @@ func TestSnapshotHasPodsEndpointsAndPreparations(t *testing.T) {
 	leaving.Conditions = discoveryv1.EndpointConditions{Ready: new(false), Serving: new(true), Terminating: new(true)}
 	deleted := snapshottest.EndpointOf(snapshottest.Pod("gone", "mail", "node-1", "10.0.0.9"))
 	plain := discoveryv1.Endpoint{Addresses: []string{"192.168.11.77", "192.168.11.78"}, Conditions: discoveryv1.EndpointConditions{Ready: new(false)}}
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-1", Annotations: map[string]string{v1alpha1.AnnotationState: "Drained"}}}
+	node := &corev1.Node{Name: "node-1", Annotations: map[string]string{v1alpha1.AnnotationState: "Drained"}}
 	c := read(t, all, snapshottest.Cluster(
 		snapshottest.WithSelector("web", "web", "192.168.11.200"), snapshottest.WithService("mail", "mail", "192.168.11.200"),
 		web1, web2, mail, db, elsewhere, node,
@@ -197,9 +197,9 @@ func TestSlimPodKeepsGateAndDaemonSetOwner(t *testing.T) {
 	condition := corev1.PodCondition{Type: gate.ConditionType, Status: corev1.ConditionFalse, Reason: "r", Message: "m", LastTransitionTime: metav1.Now()}
 	owner := metav1.OwnerReference{Kind: "DaemonSet", Name: "director", UID: "uid", Controller: new(true)}
 	want := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{OwnerReferences: []metav1.OwnerReference{owner}},
-		Spec:       corev1.PodSpec{ReadinessGates: []corev1.PodReadinessGate{gate}},
-		Status:     corev1.PodStatus{Conditions: []corev1.PodCondition{condition}},
+		OwnerReferences: []metav1.OwnerReference{owner},
+		Spec:            corev1.PodSpec{ReadinessGates: []corev1.PodReadinessGate{gate}},
+		Status:          corev1.PodStatus{Conditions: []corev1.PodCondition{condition}},
 	}
 	pod := want.DeepCopy()
 	pod.Spec.ReadinessGates = append(pod.Spec.ReadinessGates, corev1.PodReadinessGate{ConditionType: "other.example/gate"})

@@ -100,16 +100,16 @@ func populate(t *testing.T, api client.Client) *corev1.Pod {
 	t.Helper()
 	labels := map[string]string{"app": "director"}
 	template := corev1.PodSpec{Containers: []corev1.Container{{Name: "director", Image: "director"}}}
-	set := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: setName.Name}}
+	set := &appsv1.DaemonSet{Namespace: namespace, Name: setName.Name}
 	set.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
-	set.Spec.Template = corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: template}
+	set.Spec.Template = corev1.PodTemplateSpec{Labels: labels, Spec: template}
 	agents := set.DeepCopy()
 	agents.Name = agentsName
 	selecting := pool("one", "")
 	selecting.Spec.NodeSelector.MatchLabels = map[string]string{"role": "lb"}
 	objects := append([]client.Object{
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}},
-		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "lb-1", Labels: map[string]string{"role": "lb"}}},
+		&corev1.Namespace{Name: namespace},
+		&corev1.Node{Name: "lb-1", Labels: map[string]string{"role": "lb"}},
 		set, agents, selecting, directorOn("lb-1"), lease(namespace, "one-0", ""), lease(namespace, "gone-3", "lb-1"),
 	}, apiserver.Manifests(t, namespace, "uninstall/rbac.yaml")...)
 	for _, object := range objects {
@@ -129,9 +129,9 @@ func populate(t *testing.T, api client.Client) *corev1.Pod {
 	if err := api.Status().Update(t.Context(), node); err != nil {
 		t.Fatal(err)
 	}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "director-x", OwnerReferences: []metav1.OwnerReference{
+	pod := &corev1.Pod{Namespace: namespace, Name: "director-x", OwnerReferences: []metav1.OwnerReference{
 		{APIVersion: "apps/v1", Kind: "DaemonSet", Name: set.Name, UID: set.UID, Controller: new(true)},
-	}}, Spec: template}
+	}, Spec: template}
 	if err := api.Create(t.Context(), pod); err != nil {
 		t.Fatal(err)
 	}

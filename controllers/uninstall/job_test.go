@@ -14,7 +14,7 @@ import (
 const jobName = "uninstall"
 
 func jobCreatedAt(created time.Time) *batchv1.Job {
-	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: setName.Namespace, Name: jobName, CreationTimestamp: metav1.NewTime(created)}}
+	return &batchv1.Job{Namespace: setName.Namespace, Name: jobName, CreationTimestamp: metav1.NewTime(created)}
 }
 
 func TestJobSparesOnlyANewerDaemonSet(t *testing.T) {

@@ -12,7 +12,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
@@ -27,11 +26,11 @@ import (
 var setName = types.NamespacedName{Namespace: "lvs", Name: "lvs-operator-director"}
 
 func daemonSet() *appsv1.DaemonSet {
-	return &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: setName.Namespace, Name: setName.Name, UID: "set"}}
+	return &appsv1.DaemonSet{Namespace: setName.Namespace, Name: setName.Name, UID: "set"}
 }
 
 func pool(name, mark string) *v1alpha1.DirectorPool {
-	p := &v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{"a": "b"}}}
+	p := &v1alpha1.DirectorPool{Name: name, Annotations: map[string]string{"a": "b"}}
 	if mark != "" {
 		p.Annotations[v1alpha1.AnnotationRemoval] = mark
 	}
@@ -39,12 +38,12 @@ func pool(name, mark string) *v1alpha1.DirectorPool {
 }
 
 func directorOn(node string) *v1alpha1.Director {
-	return &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: node}, Spec: v1alpha1.DirectorSpec{NodeName: node, DirectorPoolName: "one"}}
+	return &v1alpha1.Director{Name: node, Spec: v1alpha1.DirectorSpec{NodeName: node, DirectorPoolName: "one"}}
 }
 
 // lease returns an election Lease, or an unrelated one if name is "other".
 func lease(namespace, name, holder string) *coordinationv1.Lease {
-	l := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	l := &coordinationv1.Lease{Namespace: namespace, Name: name}
 	if name != "other" {
 		l.Annotations = map[string]string{election.EpochAnnotation: "7"}
 	}
@@ -55,12 +54,12 @@ func lease(namespace, name, holder string) *coordinationv1.Lease {
 }
 
 func makeNode(name string, labels map[string]string) *corev1.Node {
-	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}}
+	return &corev1.Node{Name: name, Labels: labels}
 }
 
 func realServerNode(node string, vips ...string) *v1alpha1.RealServerNode {
 	return &v1alpha1.RealServerNode{
-		ObjectMeta: metav1.ObjectMeta{Name: node}, Spec: v1alpha1.RealServerNodeSpec{NodeName: node},
+		Name: node, Spec: v1alpha1.RealServerNodeSpec{NodeName: node},
 		Status: v1alpha1.RealServerNodeStatus{Pods: []v1alpha1.PreparedPod{{UID: "x", Addresses: vips}}},
 	}
 }
@@ -295,7 +294,7 @@ func TestUninstallSkipsStrayDirectors(t *testing.T) {
 // Otherwise, disabling agents or narrowing their selector would block the uninstallation.
 func TestUninstallSkipsPodsWithoutAgent(t *testing.T) {
 	agents := types.NamespacedName{Namespace: setName.Namespace, Name: "lvs-operator-realserver"}
-	set := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: agents.Namespace, Name: agents.Name}}
+	set := &appsv1.DaemonSet{Namespace: agents.Namespace, Name: agents.Name}
 	set.Spec.Template.Spec.NodeSelector = map[string]string{"role": "web"}
 	for name, objects := range map[string][]client.Object{
 		"there are no agents":      {makeNode("w-1", nil)},

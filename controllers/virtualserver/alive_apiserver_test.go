@@ -69,16 +69,14 @@ func writeOwnStatus(t *testing.T, name string, groups ...v1alpha1.GroupStatus) {
 
 func TestSupersededDirectorIsMarkedUntilItReports(t *testing.T) {
 	const dead = "lb-7"
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: dead}}
+	node := &corev1.Node{Name: dead}
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: metav1.NamespaceDefault, Name: dead,
-			Labels: map[string]string{directorcontroller.ComponentLabel: directorcontroller.ComponentDirector},
-		},
-		Spec: corev1.PodSpec{NodeName: dead, TerminationGracePeriodSeconds: new(int64(0)), Containers: []corev1.Container{{Name: "director", Image: "director"}}},
+		Namespace: metav1.NamespaceDefault, Name: dead,
+		Labels: map[string]string{directorcontroller.ComponentLabel: directorcontroller.ComponentDirector},
+		Spec:   corev1.PodSpec{NodeName: dead, TerminationGracePeriodSeconds: new(int64(0)), Containers: []corev1.Container{{Name: "director", Image: "director"}}},
 	}
 	create(t, node, pod, &v1alpha1.Director{
-		ObjectMeta: metav1.ObjectMeta{Name: dead}, Spec: v1alpha1.DirectorSpec{NodeName: dead, DirectorPoolName: "alive"},
+		Name: dead, Spec: v1alpha1.DirectorSpec{NodeName: dead, DirectorPoolName: "alive"},
 	})
 	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}

@@ -386,7 +386,7 @@ func TestStatusAcrossHandover(t *testing.T) {
 }
 
 func TestDirectorObject(t *testing.T) {
-	create(t, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "lb-9"}})
+	create(t, &corev1.Node{Name: "lb-9"})
 	stub := &stubDirector{pool: "default"}
 	recorder := events.NewFakeRecorder(100)
 	now := time.Date(2026, 1, 2, 12, 0, 0, 999, time.UTC)

@@ -27,8 +27,8 @@ func bigCluster(servers int) []client.Object {
 	host := func(i int) string { return fmt.Sprintf("10.1.%d.%d", i/200, 10+i%200) }
 	for i := range 250 {
 		objects = append(objects, &corev1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("host-%d", i), Labels: map[string]string{"kubernetes.io/hostname": host(i)}},
-			Status:     corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: host(i)}}},
+			Name: fmt.Sprintf("host-%d", i), Labels: map[string]string{"kubernetes.io/hostname": host(i)},
+			Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: host(i)}}},
 		})
 	}
 	for i := range 3 {

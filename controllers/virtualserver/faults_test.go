@@ -50,7 +50,7 @@ func reportWithFaults(t *testing.T, run *faulttest.Run, api client.WithWatch) fu
 	return func() error {
 		now = now.Add(time.Minute)
 		for {
-			result, err := reporter.Reconcile(t.Context(), reconcile.Request{NamespacedName: client.ObjectKey{Namespace: "shop", Name: "web"}})
+			result, err := reporter.Reconcile(t.Context(), reconcile.Request{Namespace: "shop", Name: "web"})
 			if err != nil || result.RequeueAfter != yieldDelay {
 				return err
 			}

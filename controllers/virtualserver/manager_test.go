@@ -215,8 +215,8 @@ func TestOneWritePerChange(t *testing.T) {
 	api.Set(t, added)
 	awaitReady(t, shared, n+1, metav1.ConditionFalse)
 	api.Set(t, &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: "new"},
-		Status:     corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "10.2.9.9"}}},
+		Name:   "new",
+		Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "10.2.9.9"}}},
 	})
 	ticker := time.NewTicker(20 * time.Millisecond)
 	defer ticker.Stop()

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot/snapshottest"
@@ -31,8 +30,8 @@ func TestStatusOmitsRepliesOfNodes(t *testing.T) {
 			Type: v1alpha1.HealthCheckHTTP, Port: 10249, HTTP: &v1alpha1.HTTPCheck{Endpoint: &v1alpha1.HTTPEndpoint{Address: routed}},
 		}}
 		shared := readShared(t, newClient(t, snapshottest.Cluster(vs, snapshottest.Server("other", "192.168.11.201"), &corev1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: "worker"},
-			Status:     corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: node}}},
+			Name:   "worker",
+			Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: node}}},
 		})...), 0)
 		planning := &fakeProgrammer{site: siteOfDefault()}
 		if _, err := (&Planner{Director: planning, Shared: shared}).Reconcile(t.Context(), allKeys); err != nil {

@@ -67,7 +67,7 @@ func TestWhenAStatusIsWritten(t *testing.T) {
 		}
 		desired := planning.programs[netstate.Key{Addr: netip.MustParseAddr(webVIP)}]
 		director := &workingDirector{
-			activeDirector: activeDirector{term: 1, desired: desired}, address: conditions.Address{Programmed: true, State: desired.State, Director: "lb-1"},
+			term: 1, desired: desired, address: conditions.Address{Programmed: true, State: desired.State, Director: "lb-1"},
 		}
 		tc.change(director)
 		if got := timeUntilWrite(t, c, &Reporter{Director: director, Shared: shared}, vs, never); got != tc.want {
@@ -92,7 +92,7 @@ func TestWhichPoolReportsOnAVirtualServer(t *testing.T) {
 	} {
 		var pools []client.Object
 		for _, pool := range tc.existing {
-			pools = append(pools, &v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: pool}})
+			pools = append(pools, &v1alpha1.DirectorPool{Name: pool})
 		}
 		r := &Reporter{Shared: readShared(t, newClient(t, pools...), 0)}
 		r.Shared.plans.setSite(Site{Pool: tc.own})

@@ -14,7 +14,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/config"
@@ -144,9 +143,9 @@ func createPod(t *testing.T, pod *corev1.Pod) {
 
 func TestWorkloadsFromAPIServer(t *testing.T) {
 	create(t,
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "farm"}},
+		&corev1.Namespace{Name: "farm"},
 		&v1alpha1.DirectorPool{
-			ObjectMeta: metav1.ObjectMeta{Name: "farm"},
+			Name: "farm",
 			Spec: v1alpha1.DirectorPoolSpec{Allow: []v1alpha1.AllowRule{{
 				Addresses: []v1alpha1.AddressRange{"192.168.11.0/24"}, RealServers: []v1alpha1.AddressRange{"192.168.11.0/24"},
 			}}},

@@ -19,8 +19,8 @@ import (
 
 func director(name, pool, active string, alive metav1.ConditionStatus) *v1alpha1.Director {
 	return &v1alpha1.Director{
-		ObjectMeta: metav1.ObjectMeta{Name: name},
-		Spec:       v1alpha1.DirectorSpec{NodeName: name, DirectorPoolName: pool},
+		Name: name,
+		Spec: v1alpha1.DirectorSpec{NodeName: name, DirectorPoolName: pool},
 		Status: v1alpha1.DirectorStatus{
 			Conditions: []metav1.Condition{{Type: v1alpha1.ConditionAlive, Status: alive}},
 			Display:    &v1alpha1.DirectorDisplay{Active: active},
@@ -38,17 +38,17 @@ func TestSample(t *testing.T) {
 		director("b", "default", "0/1 groups", metav1.ConditionTrue),
 		director("dead", "default", "1/1 groups", metav1.ConditionFalse),
 		director("elsewhere", "other", "1/1 groups", metav1.ConditionTrue),
-		&v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: "new"}, Spec: v1alpha1.DirectorSpec{DirectorPoolName: "default"}},
+		&v1alpha1.Director{Name: "new", Spec: v1alpha1.DirectorSpec{DirectorPoolName: "default"}},
 		&v1alpha1.VirtualServer{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
+			Namespace: "default", Name: "web",
 			Status: v1alpha1.VirtualServerStatus{
 				Display:   &v1alpha1.VirtualServerDisplay{Directors: "a"},
 				Addresses: []v1alpha1.AddressStatus{{Address: "192.0.2.1", Director: "a"}, {Address: "192.0.2.2", Director: "b"}},
 			},
 		},
 		&coordinationv1.Lease{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "lvs", Name: "default-0"},
-			Spec:       coordinationv1.LeaseSpec{HolderIdentity: new("a")},
+			Namespace: "lvs", Name: "default-0",
+			Spec: coordinationv1.LeaseSpec{HolderIdentity: new("a")},
 		},
 	}
 	options := Options{

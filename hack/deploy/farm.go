@@ -16,7 +16,7 @@ import (
 func Farm(name, node string, replicas int32) *appsv1.Deployment {
 	labels := map[string]string{"app": name}
 	return &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+		Namespace: "default", Name: name,
 		Spec: appsv1.DeploymentSpec{
 			Replicas: new(replicas),
 			Selector: &metav1.LabelSelector{MatchLabels: labels},
@@ -51,7 +51,7 @@ func responder() corev1.Container {
 
 func probe(seconds, failures int32) *corev1.Probe {
 	return &corev1.Probe{
-		ProbeHandler:  corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: "/readyz", Port: intstr.FromInt32(80)}},
+		HTTPGet:       &corev1.HTTPGetAction{Path: "/readyz", Port: intstr.FromInt32(80)},
 		PeriodSeconds: seconds, TimeoutSeconds: 5, FailureThreshold: failures,
 	}
 }

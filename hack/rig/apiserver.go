@@ -16,7 +16,6 @@ import (
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
@@ -137,7 +136,7 @@ func (s *apiServer) start(ctx context.Context, assets, product, kubeletPort stri
 	connected, err := api.Connect(s.kubeconfig())
 	if err == nil {
 		s.admin = connected
-		err = connected.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: objects.Namespace}})
+		err = connected.Create(ctx, &corev1.Namespace{Name: objects.Namespace})
 	}
 	if err == nil {
 		err = s.installRBAC(ctx, filepath.Join(assets, "kubectl"), product)

@@ -49,7 +49,7 @@ func (s *apiServer) saveStore(ctx context.Context) error {
 	if err := s.store.save(s.snapshot()); err != nil {
 		return err
 	}
-	filler := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "lost-revisions-", Namespace: metav1.NamespaceSystem}}
+	filler := &corev1.ConfigMap{GenerateName: "lost-revisions-", Namespace: metav1.NamespaceSystem}
 	err := s.admin.Create(ctx, filler)
 	for i := 0; i < lostRevisions && err == nil; i++ {
 		filler.Data = map[string]string{"count": strconv.Itoa(i)}

@@ -181,7 +181,7 @@ func (s Schedule) Around(failure time.Duration) Schedule {
 
 // Shrink tries once to remove each event of a failing schedule, and returns those that are needed.
 func Shrink(s Schedule, fails func(Schedule) bool) Schedule {
-	for i := len(s) - 1; i >= 0; i-- {
+	for i := range slices.Backward(s) {
 		shorter := slices.Delete(slices.Clone(s), i, i+1)
 		if fails(shorter) {
 			s = shorter

@@ -74,8 +74,8 @@ func trimConfig(object any) (any, error) {
 		return object, nil
 	}
 	trimmed := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: config.Namespace, Name: config.Name, UID: config.UID, ResourceVersion: config.ResourceVersion},
-		Data:       map[string]string{},
+		Namespace: config.Namespace, Name: config.Name, UID: config.UID, ResourceVersion: config.ResourceVersion,
+		Data: map[string]string{},
 	}
 	for _, key := range []string{bpfMasquerade, ipv4Masquerade, noConntrack, legacyRouting, proxyReplacement} {
 		if value, set := config.Data[key]; set && len(value) <= maxValueBytes {

@@ -7,7 +7,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 )
 
@@ -26,13 +25,13 @@ func TestSettingsComeFromCiliumsNamespace(t *testing.T) {
 			builder := fake.NewClientBuilder()
 			if test.bound != "" {
 				builder.WithObjects(&rbacv1.ClusterRoleBinding{
-					ObjectMeta: metav1.ObjectMeta{Name: "cilium"}, Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Name: "cilium", Namespace: test.bound}},
+					Name: "cilium", Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Name: "cilium", Namespace: test.bound}},
 				})
 			}
 			api := builder.Build()
 			for _, namespace := range test.configured {
 				config := &corev1.ConfigMap{
-					ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "cilium-config"}, Data: map[string]string{"from": namespace},
+					Namespace: namespace, Name: "cilium-config", Data: map[string]string{"from": namespace},
 				}
 				if err := api.Create(t.Context(), config); err != nil {
 					t.Fatal(err)

@@ -2,6 +2,7 @@ package conditions
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -18,7 +19,7 @@ import (
 
 func healthyDirector() DirectorOutcome {
 	return DirectorOutcome{
-		Director: &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: "node-a", Generation: 1}},
+		Director: &v1alpha1.Director{Name: "node-a", Generation: 1},
 		Now:      noon,
 		Address:  netip.MustParseAddr("192.168.11.2"), Interface: "eth0", MAC: "52:54:00:00:00:02",
 		KernelVersion: "6.1.0", Schedulers: []string{"wrr", "rr", "wrr"}, ConnectionTableSize: 4096,
@@ -140,12 +141,8 @@ func TestDirectorConditions(t *testing.T) {
 			in := healthyDirector()
 			tc.change(&in)
 			want := map[string]string{}
-			for kind, short := range good {
-				want[kind] = short
-			}
-			for kind, short := range tc.want {
-				want[kind] = short
-			}
+			maps.Copy(want, good)
+			maps.Copy(want, tc.want)
 			got := map[string]string{}
 			for _, condition := range Director(in).Conditions {
 				got[condition.Type] = string(condition.Status) + " " + condition.Reason

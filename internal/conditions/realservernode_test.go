@@ -38,7 +38,7 @@ func report(uid string, desired, have []netip.Addr) PodReport {
 
 func nodeOf(status v1alpha1.RealServerNodeStatus) *v1alpha1.RealServerNode {
 	return &v1alpha1.RealServerNode{
-		ObjectMeta: metav1.ObjectMeta{Name: "node-a", Generation: 1}, Spec: v1alpha1.RealServerNodeSpec{NodeName: "node-a"}, Status: status,
+		Name: "node-a", Generation: 1, Spec: v1alpha1.RealServerNodeSpec{NodeName: "node-a"}, Status: status,
 	}
 }
 

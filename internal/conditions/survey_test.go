@@ -55,8 +55,8 @@ type farm struct {
 // pods returns a VirtualServer that selects all pods of its namespace.
 func pods(vips ...string) *v1alpha1.VirtualServer {
 	vs := &v1alpha1.VirtualServer{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web", Generation: 1},
-		Spec:       v1alpha1.VirtualServerSpec{Ports: []v1alpha1.Port{{Port: 80}}, PodSelector: &metav1.LabelSelector{}},
+		Namespace: "shop", Name: "web", Generation: 1,
+		Spec: v1alpha1.VirtualServerSpec{Ports: []v1alpha1.Port{{Port: 80}}, PodSelector: &metav1.LabelSelector{}},
 	}
 	for _, vip := range vips {
 		vs.Spec.Addresses = append(vs.Spec.Addresses, v1alpha1.IPAddress(vip))

@@ -29,7 +29,7 @@ var (
 func web() *v1alpha1.VirtualServer {
 	weight := int32(2)
 	return &v1alpha1.VirtualServer{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web", Generation: 3},
+		Namespace: "shop", Name: "web", Generation: 3,
 		Spec: v1alpha1.VirtualServerSpec{
 			Addresses:    []v1alpha1.IPAddress{"192.168.11.200"},
 			Ports:        []v1alpha1.Port{{Port: 80, Protocol: "TCP"}},
@@ -242,7 +242,7 @@ func TestOtherVirtualServersOnTheVIPDoNotCount(t *testing.T) {
 	address := outcome.Addresses[vip]
 	other := netstate.ServiceKey{Key: address.Desired.Key, Protocol: netstate.TCP, Port: 8080}
 	address.Desired.State.Services[other] = netstate.Service{Scheduler: "rr"}
-	address.Desired.Owners[other] = nameOf(&v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "alt"}})
+	address.Desired.Owners[other] = nameOf(&v1alpha1.VirtualServer{Namespace: "shop", Name: "alt"})
 	key := netstate.DestinationKey{Service: other, Addr: netip.MustParseAddr("192.168.11.135"), Port: 8080}
 	address.Desired.State.Destinations[key] = netstate.Destination{Method: netstate.DR, Weight: 1}
 	leaving := netstate.DestinationKey{Service: other, Addr: netip.MustParseAddr("192.168.11.77"), Port: 8080}

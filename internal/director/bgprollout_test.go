@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
@@ -60,7 +59,7 @@ func (p *process) admittedBy(routers ...string) {
 
 func (p *process) object() *v1alpha1.Director {
 	outcome := p.Status()
-	outcome.Director = &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: p.cfg.Node}}
+	outcome.Director = &v1alpha1.Director{Name: p.cfg.Node}
 	outcome.Director.Status = conditions.Director(outcome)
 	return outcome.Director
 }

@@ -91,9 +91,9 @@ func renew(l *fakeLeases) {
 		event = watch.Added
 	}
 	l.put(&coordinationv1.Lease{
-		ObjectMeta: metav1.ObjectMeta{Name: election.LeaseName("default", 0), Annotations: map[string]string{
+		Name: election.LeaseName("default", 0), Annotations: map[string]string{
 			election.InstanceAnnotation: "lb-2-1", election.EpochAnnotation: "4",
-		}},
+		},
 		Spec: coordinationv1.LeaseSpec{HolderIdentity: &node, LeaseDurationSeconds: &seconds, RenewTime: &now},
 	}, event)
 }

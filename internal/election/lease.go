@@ -72,7 +72,7 @@ type leaseBuilder struct {
 // build applies the decision's write to a copy of the Lease that was last read, which preserves
 // its labels, annotations and resourceVersion.
 func (b leaseBuilder) build(d Decision, read *coordinationv1.Lease, now time.Time, duration time.Duration) *coordinationv1.Lease {
-	object := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: b.name}}
+	object := &coordinationv1.Lease{Namespace: b.namespace, Name: b.name}
 	if d.Write != Create {
 		object = read.DeepCopy()
 	}

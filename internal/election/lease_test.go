@@ -81,10 +81,8 @@ func TestLeaseBuilder(t *testing.T) {
 			decision: Decision{Write: Create, Epoch: 8},
 			want: func() *coordinationv1.Lease {
 				return &coordinationv1.Lease{
-					ObjectMeta: metav1.ObjectMeta{
-						Namespace: "system", Name: "pool-0",
-						Annotations: map[string]string{InstanceAnnotation: "a1", EpochAnnotation: "8"},
-					},
+					Namespace: "system", Name: "pool-0",
+					Annotations: map[string]string{InstanceAnnotation: "a1", EpochAnnotation: "8"},
 					Spec: coordinationv1.LeaseSpec{
 						HolderIdentity: new("a"), LeaseDurationSeconds: new(int32(3)),
 						AcquireTime: &now, RenewTime: &now, LeaseTransitions: new(int32(0)),

@@ -13,10 +13,8 @@ import (
 func version(resourceVersion, holder, instance, epoch string, renewed int) *coordinationv1.Lease {
 	stamp := metav1.NewMicroTime(at(renewed))
 	return &coordinationv1.Lease{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: "pool-0", ResourceVersion: resourceVersion,
-			Annotations: map[string]string{InstanceAnnotation: instance, EpochAnnotation: epoch},
-		},
+		Name: "pool-0", ResourceVersion: resourceVersion,
+		Annotations: map[string]string{InstanceAnnotation: instance, EpochAnnotation: epoch},
 		Spec: coordinationv1.LeaseSpec{
 			HolderIdentity: &holder, LeaseDurationSeconds: new(int32(3)), RenewTime: &stamp,
 		},

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -133,9 +134,7 @@ func newRequest(spec *v1alpha1.HTTPCheck, secure bool) (*http.Request, error) {
 		}
 		custom.Add(header.Name, header.Value)
 	}
-	for name, values := range custom {
-		request.Header[name] = values
-	}
+	maps.Copy(request.Header, custom)
 	return request, nil
 }
 

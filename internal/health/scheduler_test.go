@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"sync"
 	"testing"
@@ -99,9 +100,7 @@ func (n *notifications) get() map[string]int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	copied := map[string]int{}
-	for owner, count := range n.counts {
-		copied[owner] = count
-	}
+	maps.Copy(copied, n.counts)
 	return copied
 }
 

@@ -5,6 +5,7 @@ package kernel_test
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -369,9 +370,7 @@ func TestARestartDeletesADrainedMarkedService(t *testing.T) {
 	w := newTwins(t)
 	w.program("marked ")
 	both := w.state(0, "")
-	for k, v := range w.state(0, "marked ").Services {
-		both.Services[k] = v
-	}
+	maps.Copy(both.Services, w.state(0, "marked ").Services)
 	for k, v := range w.state(0, "marked ").Destinations {
 		v.Weight = 0
 		both.Destinations[k] = v

@@ -3,6 +3,7 @@
 package kernel_test
 
 import (
+	"maps"
 	"net/netip"
 	"os"
 	"testing"
@@ -66,9 +67,7 @@ func TestARealServerOnAHost(t *testing.T) {
 		}
 		want := map[string]string{}
 		for _, m := range []map[string]string{before, step.want} {
-			for k, v := range m {
-				want[k] = v
-			}
+			maps.Copy(want, m)
 		}
 		if diff := cmp.Diff(want, loAddresses(t, ns)); diff != "" {
 			t.Errorf("step %d: addresses on lo (-want +got):\n%s", i, diff)

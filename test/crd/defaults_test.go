@@ -85,7 +85,7 @@ func TestRealServerSources(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			obj := &v1alpha1.VirtualServer{
-				ObjectMeta: metav1.ObjectMeta{Name: "source", Namespace: "default"},
+				Name: "source", Namespace: "default",
 				Spec: v1alpha1.VirtualServerSpec{
 					Addresses: []v1alpha1.IPAddress{"192.168.11.200"},
 					Ports:     []v1alpha1.Port{{Port: 80}},
@@ -145,7 +145,7 @@ func TestGracefulRestartIsOffByDefault(t *testing.T) {
 // TestZeroValuesAreDefaulted checks that fields left unset by a Go client get their defaults.
 func TestZeroValuesAreDefaulted(t *testing.T) {
 	obj := &v1alpha1.VirtualServer{
-		ObjectMeta: metav1.ObjectMeta{Name: "zeros", Namespace: "default"},
+		Name: "zeros", Namespace: "default",
 		Spec: v1alpha1.VirtualServerSpec{
 			Addresses:    []v1alpha1.IPAddress{"192.168.11.200"},
 			Ports:        []v1alpha1.Port{{Port: 80}},
@@ -175,7 +175,7 @@ func TestZeroValuesAreDefaulted(t *testing.T) {
 
 func TestZeroDrainTimeoutIsPreserved(t *testing.T) {
 	obj := &v1alpha1.VirtualServer{
-		ObjectMeta: metav1.ObjectMeta{Name: "zero", Namespace: "default"},
+		Name: "zero", Namespace: "default",
 		Spec: v1alpha1.VirtualServerSpec{
 			Addresses:   []v1alpha1.IPAddress{"192.168.11.200"},
 			Ports:       []v1alpha1.Port{{Port: 80}},

@@ -37,8 +37,8 @@ func TestRealServerNodeStatus(t *testing.T) {
 	create(ctx, t, object(t, "RealServerNode", `{metadata: {name: reporting}, spec: {nodeName: reporting}}`))
 	report := func(pods ...v1alpha1.PreparedPod) {
 		applyStatus(ctx, t, &v1alpha1.RealServerNode{
-			TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: "RealServerNode"},
-			ObjectMeta: metav1.ObjectMeta{Name: "reporting"},
+			APIVersion: v1alpha1.GroupVersion.String(), Kind: "RealServerNode",
+			Name: "reporting",
 			Status: v1alpha1.RealServerNodeStatus{
 				Conditions: []metav1.Condition{{
 					Type: v1alpha1.ConditionReady, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonReady, LastTransitionTime: metav1.Now(),

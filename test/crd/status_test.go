@@ -50,9 +50,9 @@ func TestAddressStatusOwnershipByGroup(t *testing.T) {
 func applyAddresses(ctx context.Context, t *testing.T, name, manager string, addresses ...v1alpha1.AddressStatus) {
 	t.Helper()
 	applyStatus(ctx, t, &v1alpha1.VirtualServer{
-		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: "VirtualServer"},
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "default"},
-		Status:     v1alpha1.VirtualServerStatus{Addresses: addresses},
+		APIVersion: v1alpha1.GroupVersion.String(), Kind: "VirtualServer",
+		Name: name, Namespace: "default",
+		Status: v1alpha1.VirtualServerStatus{Addresses: addresses},
 	}, manager)
 }
 
@@ -73,8 +73,8 @@ func applyStatus(ctx context.Context, t *testing.T, object client.Object, manage
 func TestDirectorHasRoomForMoreConditions(t *testing.T) {
 	create(t.Context(), t, object(t, "Director", `{metadata: {name: conditions}, spec: {nodeName: conditions}}`))
 	director := &v1alpha1.Director{
-		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: "Director"},
-		ObjectMeta: metav1.ObjectMeta{Name: "conditions"},
+		APIVersion: v1alpha1.GroupVersion.String(), Kind: "Director",
+		Name: "conditions",
 	}
 	for i := range 32 {
 		director.Status.Conditions = append(director.Status.Conditions,
@@ -90,8 +90,8 @@ func TestPrinterColumns(t *testing.T) {
 
 	create(ctx, t, object(t, "VirtualServer", `{metadata: {name: columns}, spec: {addresses: [10.0.0.1, 10.0.0.2], realServers: []}}`))
 	applyStatus(ctx, t, &v1alpha1.VirtualServer{
-		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: "VirtualServer"},
-		ObjectMeta: metav1.ObjectMeta{Name: "columns", Namespace: "default"},
+		APIVersion: v1alpha1.GroupVersion.String(), Kind: "VirtualServer",
+		Name: "columns", Namespace: "default",
 		Status: v1alpha1.VirtualServerStatus{
 			Conditions: ready,
 			Display:    &v1alpha1.VirtualServerDisplay{Addresses: "10.0.0.1,10.0.0.2", Ports: "80/TCP", Methods: "DR", RealServers: "2/2", Directors: "node-a"},
@@ -104,8 +104,8 @@ func TestPrinterColumns(t *testing.T) {
 
 	create(ctx, t, object(t, "Director", `{metadata: {name: columns}, spec: {nodeName: columns}}`))
 	applyStatus(ctx, t, &v1alpha1.Director{
-		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: "Director"},
-		ObjectMeta: metav1.ObjectMeta{Name: "columns"},
+		APIVersion: v1alpha1.GroupVersion.String(), Kind: "Director",
+		Name: "columns",
 		Status: v1alpha1.DirectorStatus{
 			Conditions: ready,
 			Address:    "192.168.11.11", Interface: "eth0", KernelVersion: "6.1.0",
@@ -116,8 +116,8 @@ func TestPrinterColumns(t *testing.T) {
 	}, "lvs-director/columns")
 	// A different field manager writes Alive, which must not remove other fields.
 	applyStatus(ctx, t, &v1alpha1.Director{
-		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: "Director"},
-		ObjectMeta: metav1.ObjectMeta{Name: "columns"},
+		APIVersion: v1alpha1.GroupVersion.String(), Kind: "Director",
+		Name: "columns",
 		Status: v1alpha1.DirectorStatus{Conditions: []metav1.Condition{{
 			Type: v1alpha1.ConditionAlive, Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonNodeNotReady, LastTransitionTime: now,
 		}}, Display: &v1alpha1.DirectorDisplay{State: "Down"}},

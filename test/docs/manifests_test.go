@@ -72,7 +72,7 @@ func apply(t *testing.T, c client.Client, manifest string) {
 		if object.GetNamespace() == "" {
 			object.SetNamespace(metav1.NamespaceDefault)
 		}
-		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: object.GetNamespace()}}
+		namespace := &corev1.Namespace{Name: object.GetNamespace()}
 		if err := c.Create(t.Context(), namespace); client.IgnoreAlreadyExists(err) != nil {
 			t.Fatal(err)
 		}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 )
@@ -100,8 +99,8 @@ func coexistsWithIPVSProxy(t *testing.T, s *suite) {
 		}
 		for i := range 3 {
 			service := &corev1.Service{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprintf("passing-%d", i)},
-				Spec:       corev1.ServiceSpec{Selector: map[string]string{"app": "nobody"}, Ports: []corev1.ServicePort{{Port: 80}}},
+				Namespace: "default", Name: fmt.Sprintf("passing-%d", i),
+				Spec: corev1.ServiceSpec{Selector: map[string]string{"app": "nobody"}, Ports: []corev1.ServicePort{{Port: 80}}},
 			}
 			if err := s.api.Create(t.Context(), service); err != nil {
 				t.Fatal(err)

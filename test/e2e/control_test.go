@@ -9,7 +9,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 	"github.com/lvs-operator/lvs-operator/hack/load"
@@ -30,8 +29,8 @@ var podLimits = load.Limits{Late: load.Timeout, Share: 0.01, Gap: 3 * time.Secon
 func (s *suite) nodePorts(t *testing.T, app string, nodes ...string) []string {
 	t.Helper()
 	service := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", GenerateName: "control-"},
-		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeNodePort, Selector: map[string]string{"app": app}, Ports: []corev1.ServicePort{{Port: 80}}},
+		Namespace: "default", GenerateName: "control-",
+		Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeNodePort, Selector: map[string]string{"app": app}, Ports: []corev1.ServicePort{{Port: 80}}},
 	}
 	if err := s.api.Create(t.Context(), service); err != nil {
 		t.Fatal(err)

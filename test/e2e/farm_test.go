@@ -174,7 +174,7 @@ func (s *suite) farmPods(t *testing.T) []corev1.Pod {
 // scale sets a Deployment's replicas. Cleanups may call it.
 func (s *suite) scale(t *testing.T, name string, to int32) {
 	t.Helper()
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}
+	d := &appsv1.Deployment{Namespace: "default", Name: name}
 	if err := s.api.Patch(context.Background(), d, client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, to))); err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -34,7 +33,7 @@ var clusterNodes = []string{director1, director2, worker}
 // "kind" has the given value.
 func gatedPod(kind, name, node string, port int32) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{"kind": kind}},
+		Namespace: "default", Name: name, Labels: map[string]string{"kind": kind},
 		Spec: corev1.PodSpec{
 			NodeName: node, TerminationGracePeriodSeconds: new(int64(3600)), AutomountServiceAccountToken: new(false),
 			ReadinessGates: []corev1.PodReadinessGate{{ConditionType: readinessGate}},
@@ -82,7 +81,7 @@ type comparedService struct {
 
 func loadBalancer(name string, port int32, target intstr.IntOrString, selector map[string]string, changes ...func(*corev1.Service)) *corev1.Service {
 	service := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+		Namespace: "default", Name: name,
 		Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, Selector: selector,
 			Ports: []corev1.ServicePort{{Name: "http", Port: port, TargetPort: target}},
@@ -119,7 +118,7 @@ func comparedServices() []comparedService {
 // manualSlice is a hand-written EndpointSlice with one endpoint.
 func manualSlice(service, address string, port int32, pod *corev1.ObjectReference) *discoveryv1.EndpointSlice {
 	return &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: service, Labels: map[string]string{discoveryv1.LabelServiceName: service}},
+		Namespace: "default", Name: service, Labels: map[string]string{discoveryv1.LabelServiceName: service},
 		AddressType: discoveryv1.AddressTypeIPv4, Endpoints: []discoveryv1.Endpoint{{Addresses: []string{address}, TargetRef: pod}},
 		Ports: []discoveryv1.EndpointPort{{Name: new("http"), Port: &port, Protocol: new(corev1.ProtocolTCP)}},
 	}
@@ -167,7 +166,7 @@ func (s *suite) setReady(t *testing.T, status corev1.ConditionStatus, names ...s
 	patch := client.RawPatch(types.StrategicMergePatchType, fmt.Appendf(nil, `{"status":{"conditions":[{"type":%q,"status":%q}]}}`, readinessGate, status))
 	pods := make([]*corev1.Pod, len(names))
 	for i, name := range names {
-		pods[i] = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}
+		pods[i] = &corev1.Pod{Namespace: "default", Name: name}
 		if err := s.api.Status().Patch(t.Context(), pods[i], patch); err != nil {
 			t.Fatal(err)
 		}
@@ -181,7 +180,7 @@ func (s *suite) setReady(t *testing.T, status corev1.ConditionStatus, names ...s
 func (s *suite) terminate(t *testing.T, names ...string) {
 	t.Helper()
 	for _, name := range names {
-		if err := s.api.Delete(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}); err != nil {
+		if err := s.api.Delete(t.Context(), &corev1.Pod{Namespace: "default", Name: name}); err != nil {
 			t.Fatal(err)
 		}
 	}

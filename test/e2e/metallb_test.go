@@ -12,7 +12,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -48,7 +47,7 @@ func migratesFromMetalLB(t *testing.T, s *suite) {
 	before := map[string]string{}
 	var all []*corev1.Service
 	for i := range services {
-		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprintf("moves-%d", i)}, Spec: corev1.ServiceSpec{
+		service := &corev1.Service{Namespace: "default", Name: fmt.Sprintf("moves-%d", i), Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": routedName(director2)},
 			Ports: []corev1.ServicePort{{Name: "http", Port: 80, TargetPort: intstr.FromInt32(80)}},
 		}}

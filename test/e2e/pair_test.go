@@ -12,7 +12,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -198,7 +197,7 @@ func deletesActivePod(t *testing.T, s *suite) {
 
 func rollsOut(t *testing.T, s *suite) {
 	s.wantNoLoss(t, func() {
-		ds := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: deploy.Namespace, Name: deploy.DaemonSet}}
+		ds := &appsv1.DaemonSet{Namespace: deploy.Namespace, Name: deploy.DaemonSet}
 		patch := fmt.Sprintf(`{"spec":{"template":{"metadata":{"annotations":{"lvs-operator.io/restarted":%q}}}}}`, time.Now().Format(time.RFC3339))
 		if err := s.api.Patch(t.Context(), ds, client.RawPatch(types.MergePatchType, []byte(patch))); err != nil {
 			t.Fatal(err)

@@ -21,7 +21,7 @@ func ofKind(kind string) metav1.LabelSelector {
 }
 
 func policyWith(spec networkingv1.NetworkPolicySpec) *networkingv1.NetworkPolicy {
-	return &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "restricted"}, Spec: spec}
+	return &networkingv1.NetworkPolicy{Namespace: "default", Name: "restricted", Spec: spec}
 }
 
 func ingressFrom(peer networkingv1.NetworkPolicyPeer) *networkingv1.NetworkPolicy {

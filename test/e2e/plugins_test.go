@@ -12,7 +12,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -98,7 +97,7 @@ func (p *pluginSite) servesAllClients(t *testing.T) {
 // delegates covers a mode in which the replies of pods bypass connection tracking.
 func (p *pluginSite) delegates(t *testing.T) {
 	p.create(t, &v1alpha1.VirtualServer{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "pods"},
+		Namespace: "default", Name: "pods",
 		Spec: v1alpha1.VirtualServerSpec{
 			Addresses: []v1alpha1.IPAddress{"192.168.11.201"}, Ports: []v1alpha1.Port{{Port: cniPort}}, PodSelector: new(ofKind("web")),
 		},

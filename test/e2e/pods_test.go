@@ -94,7 +94,7 @@ func forwardsToPods(t *testing.T, s *suite) {
 
 func forwardsToEndpoints(t *testing.T, s *suite) {
 	service := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "farm"},
+		Namespace: "default", Name: "farm",
 		Spec: corev1.ServiceSpec{
 			Selector: map[string]string{"app": farm}, Ports: []corev1.ServicePort{{Name: "web", Port: 8080, TargetPort: intstr.FromInt32(80)}},
 		},
@@ -274,8 +274,8 @@ func (s *suite) nodeState(t *testing.T, node string) string {
 // leavesNothing deletes the shared objects and expects both nodes to be clean.
 func leavesNothing(t *testing.T, s *suite, before string) {
 	for _, object := range []client.Object{
-		&v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "pods"}},
-		&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: farm}},
+		&v1alpha1.VirtualServer{Namespace: "default", Name: "pods"},
+		&appsv1.Deployment{Namespace: "default", Name: farm},
 	} {
 		if err := s.api.Delete(t.Context(), object); err != nil {
 			t.Fatal(err)

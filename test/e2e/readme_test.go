@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -40,8 +39,8 @@ func followsREADME(t *testing.T, s *suite) {
 	pods.Spec.Template.Spec.ReadinessGates = nil
 	s.deploy(t, pods)
 	service := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "readme"},
-		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Selector: pods.Spec.Template.Labels, Ports: []corev1.ServicePort{{Port: 80}}},
+		Namespace: "default", Name: "readme",
+		Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Selector: pods.Spec.Template.Labels, Ports: []corev1.ServicePort{{Port: 80}}},
 	}
 	if err := s.api.Create(t.Context(), service); err != nil {
 		t.Fatal(err)
@@ -50,7 +49,7 @@ func followsREADME(t *testing.T, s *suite) {
 		_ = s.api.Delete(context.Background(), service)
 		// The AddressClaim would reserve the address for a day.
 		for _, ingress := range service.Status.LoadBalancer.Ingress {
-			_ = s.api.Delete(context.Background(), &v1alpha1.AddressClaim{ObjectMeta: metav1.ObjectMeta{Name: ingress.IP}})
+			_ = s.api.Delete(context.Background(), &v1alpha1.AddressClaim{Name: ingress.IP})
 		}
 	})
 

@@ -17,7 +17,6 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/registry"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
@@ -63,8 +62,8 @@ func TestRelease(t *testing.T) {
 	pods.Spec.Template.Spec.ReadinessGates = nil
 	s.deploy(t, pods)
 	service := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "shop"},
-		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Selector: pods.Spec.Template.Labels, Ports: []corev1.ServicePort{{Port: 80}}},
+		Namespace: "default", Name: "shop",
+		Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Selector: pods.Spec.Template.Labels, Ports: []corev1.ServicePort{{Port: 80}}},
 	}
 	s.mustCreate(t, service)
 	s.awaitVIP(t, s.awaitAddress(t, service))

@@ -366,7 +366,7 @@ func cutsRoutedPower(t *testing.T, s *suite) {
 // restart performs a rolling restart of a Deployment and waits for it to finish.
 func (s *suite) restart(t *testing.T, name string) {
 	t.Helper()
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}
+	d := &appsv1.Deployment{Namespace: "default", Name: name}
 	patch := fmt.Sprintf(`{"spec":{"template":{"metadata":{"annotations":{"restarted":%q}}}}}`, time.Now().Format(time.RFC3339))
 	if err := s.api.Patch(t.Context(), d, client.RawPatch(types.MergePatchType, []byte(patch))); err != nil {
 		t.Fatal(err)

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -142,7 +141,7 @@ func removesAgent(t *testing.T, s *suite) {
 	}
 	change := func(selector string) {
 		t.Helper()
-		set := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: deploy.Namespace, Name: "lvs-operator-realserver"}}
+		set := &appsv1.DaemonSet{Namespace: deploy.Namespace, Name: "lvs-operator-realserver"}
 		patch := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"template":{"spec":{"nodeSelector":{"lvs-operator.io/director":`+selector+`}}}}}`))
 		// A cleanup calls this after the test's context has been canceled.
 		if err := s.api.Patch(context.Background(), set, patch); err != nil {

@@ -11,7 +11,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -92,8 +91,8 @@ func keepsClusterIPs(t *testing.T, s *suite) {
 	pod.Labels = map[string]string{"app": pod.Name}
 	s.patchPod(t, pod, fmt.Sprintf(`{"metadata":{"labels":{"app":%q}}}`, pod.Name))
 	service := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name},
-		Spec:       corev1.ServiceSpec{Selector: pod.Labels, Ports: []corev1.ServicePort{{Port: 80}}},
+		Namespace: pod.Namespace, Name: pod.Name,
+		Spec: corev1.ServiceSpec{Selector: pod.Labels, Ports: []corev1.ServicePort{{Port: 80}}},
 	}
 	if err := s.api.Create(t.Context(), service); err != nil {
 		t.Fatal(err)
@@ -114,7 +113,7 @@ func keepsClusterIPs(t *testing.T, s *suite) {
 func (s *suite) responderPod(t *testing.T, name, node string) *corev1.Pod {
 	t.Helper()
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+		Namespace: "default", Name: name,
 		Spec: corev1.PodSpec{
 			NodeName:                      node,
 			TerminationGracePeriodSeconds: new(int64(1)),

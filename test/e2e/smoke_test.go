@@ -12,7 +12,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -103,7 +102,7 @@ func (s *smoke) expose(t *testing.T) {
 	s.mustCreate(t, app)
 	noError(t, s.deployment.Kubectl(t.Context(), readme.Command(t, "kubectl expose")...))
 	noError(t, s.deployment.Kubectl(t.Context(), readme.Command(t, "kubectl wait")...))
-	s.vip = s.awaitAddress(t, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: smokeApp}})
+	s.vip = s.awaitAddress(t, &corev1.Service{Namespace: "default", Name: smokeApp})
 	s.awaitServedBy(t, director1, director2)
 	if got := s.observedClient(t, s.vip); got != "192.168.11.10" {
 		t.Errorf("a pod sees the client %s, want its own address", got)
@@ -150,9 +149,7 @@ func (s *smoke) restorePower(t *testing.T) {
 
 func (s *smoke) declareScheduler(t *testing.T) {
 	service := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "default", Name: "hashed", Annotations: map[string]string{"lvs-operator.io/balancing": "scheduler: mh"},
-		},
+		Namespace: "default", Name: "hashed", Annotations: map[string]string{"lvs-operator.io/balancing": "scheduler: mh"},
 		Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": smokeApp}, Ports: []corev1.ServicePort{{Port: 80}},
 		},

@@ -268,7 +268,7 @@ func (s *suite) setDirectorLabel(t *testing.T, node string, value *string) {
 // patchNode applies a JSON merge patch to a Node. Cleanups may call it.
 func (s *suite) patchNode(t *testing.T, node, patch string) {
 	t.Helper()
-	object := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}
+	object := &corev1.Node{Name: node}
 	if err := s.api.Patch(context.Background(), object, client.RawPatch(types.MergePatchType, []byte(patch))); err != nil {
 		t.Error(err)
 	}
@@ -454,7 +454,7 @@ func (s *suite) dumpState(t *testing.T) {
 // check.
 func newVirtualServer(name, vip string, changes ...func(*v1alpha1.VirtualServerSpec)) *v1alpha1.VirtualServer {
 	vs := &v1alpha1.VirtualServer{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+		Namespace: "default", Name: name,
 		Spec: v1alpha1.VirtualServerSpec{
 			Addresses: []v1alpha1.IPAddress{v1alpha1.IPAddress(vip)},
 			Ports:     []v1alpha1.Port{{Name: "http", Port: 80, Protocol: v1alpha1.ProtocolTCP}},

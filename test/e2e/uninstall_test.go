@@ -11,7 +11,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -31,7 +30,7 @@ func uninstalls(t *testing.T, s *suite) {
 	s.awaitNode(t, worker)
 	s.labelDirector2(t, new("true"))
 	t.Cleanup(func() { s.labelDirector2(t, nil) })
-	kept := &v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	kept := &v1alpha1.DirectorPool{Name: name}
 	kept.Spec.NodeSelector.MatchLabels = map[string]string{"none": "such"}
 	if err := s.api.Create(t.Context(), kept); err != nil {
 		t.Fatal(err)

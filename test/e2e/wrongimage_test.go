@@ -14,7 +14,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -105,7 +104,7 @@ func (a *firstAttempt) installAgain(t *testing.T) {
 	a.mustCreate(t, app)
 	noError(t, a.deployment.Kubectl(t.Context(), readme.Command(t, "kubectl expose")...))
 	noError(t, a.deployment.Kubectl(t.Context(), readme.Command(t, "kubectl wait")...))
-	a.vip = a.awaitAddress(t, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: smokeApp}})
+	a.vip = a.awaitAddress(t, &corev1.Service{Namespace: "default", Name: smokeApp})
 	a.awaitServedBy(t, director1)
 	if _, status := a.check(t); status != 0 {
 		t.Errorf("check exits with %d for a working installation", status)

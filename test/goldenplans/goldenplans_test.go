@@ -111,7 +111,7 @@ func read(t *testing.T, a *archive) scenario {
 		decode(t, text, &s.site)
 	}
 	objects, _ := a.file(objectsFile)
-	for _, document := range strings.Split(objects, "\n---\n") {
+	for document := range strings.SplitSeq(objects, "\n---\n") {
 		s.readObject(t, document)
 	}
 	if text, ok := a.file(haveFile); ok {
@@ -122,7 +122,7 @@ func read(t *testing.T, a *archive) scenario {
 	}
 	if text, ok := a.file(healthFile); ok {
 		s.evaluate = true
-		for _, line := range strings.Split(strings.TrimSpace(text), "\n") {
+		for line := range strings.SplitSeq(strings.TrimSpace(text), "\n") {
 			target, status, _ := strings.Cut(line, " ")
 			s.statuses[target] = map[string]health.Status{"Up": health.Up, "Down": health.Down}[status]
 		}

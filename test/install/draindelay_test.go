@@ -14,7 +14,6 @@ import (
 	authenticationv1 "k8s.io/api/authentication/v1"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -95,8 +94,8 @@ func TestDrainDelayPolicy(t *testing.T) {
 	c.apply(t, otherAdmission)
 	for _, name := range []string{"a", "b"} {
 		must(t, c.Client.Create(t.Context(), &corev1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"lvs-operator.io/director": "true"}},
-			Status:     corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}},
+			Name: name, Labels: map[string]string{"lvs-operator.io/director": "true"},
+			Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}},
 		}))
 	}
 	c.run(t, "HELM", upgradeCommand("--reuse-values")...)
@@ -169,7 +168,7 @@ func (c cluster) startDirector(t *testing.T, node string) podAccount {
 	must(t, c.Client.Create(t.Context(), pod))
 	token := &authenticationv1.TokenRequest{}
 	token.Spec.BoundObjectRef = &authenticationv1.BoundObjectReference{APIVersion: "v1", Kind: "Pod", Name: pod.Name}
-	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: pod.Spec.ServiceAccountName}}
+	account := &corev1.ServiceAccount{Namespace: namespace, Name: pod.Spec.ServiceAccountName}
 	must(t, c.Client.SubResource("token").Create(t.Context(), account, token))
 	config := rest.AnonymousClientConfig(c.Config)
 	config.BearerToken = token.Status.Token

@@ -15,7 +15,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	lvscluster "github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
@@ -61,7 +60,7 @@ func (c runningCluster) checkWithoutPods(t *testing.T) {
 	agents.Status.DesiredNumberScheduled = 1
 	must(t, c.Client.Status().Update(t.Context(), &agents))
 	must(t, c.Client.Create(t.Context(), &corev1.Event{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "rejected"}, Type: corev1.EventTypeWarning, Message: rejection,
+		Namespace: namespace, Name: "rejected", Type: corev1.EventTypeWarning, Message: rejection,
 		InvolvedObject: corev1.ObjectReference{Namespace: namespace, UID: agents.UID},
 	}))
 	plugin, err := lvscluster.Connect(c.Config, namespace)

@@ -66,7 +66,7 @@ func (c cluster) addNode(t *testing.T) {
 	t.Cleanup(logs.Close)
 	endpoint := logs.Listener.Addr().(*net.TCPAddr)
 	node := &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: "only", Labels: map[string]string{corev1.LabelOSStable: "linux", "lvs-operator.io/director": "true"}},
+		Name: "only", Labels: map[string]string{corev1.LabelOSStable: "linux", "lvs-operator.io/director": "true"},
 		Status: corev1.NodeStatus{
 			Allocatable: corev1.ResourceList{
 				corev1.ResourceCPU: resource.MustParse("1"), corev1.ResourceMemory: resource.MustParse("1Gi"), corev1.ResourcePods: resource.MustParse("110"),

@@ -108,7 +108,7 @@ var ownSecret = []string{
 // TestNoDangerousPermissions rejects wildcards and privilege escalation, regardless of the golden
 // file.
 func TestNoDangerousPermissions(t *testing.T) {
-	for _, line := range strings.Split(allPermissions(t), "\n") {
+	for line := range strings.SplitSeq(allPermissions(t), "\n") {
 		if strings.Contains(line, "secrets") && !slices.Contains(ownSecret, line) {
 			t.Errorf("%q grants access to other Secrets", line)
 		}

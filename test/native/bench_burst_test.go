@@ -142,7 +142,7 @@ func (b *burstBench) createBurst(t *testing.T) {
 	var writes errgroup.Group
 	writes.SetLimit(8)
 	for i := range burstServices {
-		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: burstNamespace, Name: fmt.Sprint("burst-", i)}}
+		service := &corev1.Service{Namespace: burstNamespace, Name: fmt.Sprint("burst-", i)}
 		service.Spec = corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, AllocateLoadBalancerNodePorts: new(false),
 			Selector: map[string]string{"app": "later"}, Ports: []corev1.ServicePort{{Port: 80}},

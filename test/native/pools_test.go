@@ -37,7 +37,7 @@ func newPools(t *testing.T, r *rigtest.Rig, directors int) (pools []*pool) {
 	rigtest.Must(t, r.API.Get(t.Context(), client.ObjectKeyFromObject(template), template))
 	for i, v := range versions() {
 		p := &pool{rig: r, version: v, name: string(v) + "pool", lastVIP: netip.AddrFrom4([4]byte{10, 10, byte(128 + 32*i), 0})}
-		object := &v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: p.name}, Spec: *template.Spec.DeepCopy()}
+		object := &v1alpha1.DirectorPool{Name: p.name, Spec: *template.Spec.DeepCopy()}
 		object.Spec.NodeSelector.MatchLabels = p.labels()
 		r.Create(t, object)
 		for n := range directors {

@@ -78,12 +78,10 @@ func (s *soak) newPod(app *soakApp, onWorker bool) *corev1.Pod {
 	}
 	ip := fmt.Sprintf("10.%d.%d.%d", second+n/62500, 1+n/250%250, 1+n%250)
 	return &corev1.Pod{
-		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: app.namespace, Name: fmt.Sprint(app.name, "-", n), UID: uuid.NewUUID(), CreationTimestamp: metav1.Now(),
-			Labels: map[string]string{"app": app.name, "pod-template-hash": fmt.Sprint("hash", n/podsPerApp)},
-		},
-		Spec: corev1.PodSpec{NodeName: node, Containers: []corev1.Container{{Name: "main", Image: "none"}}},
+		APIVersion: "v1", Kind: "Pod",
+		Namespace: app.namespace, Name: fmt.Sprint(app.name, "-", n), UID: uuid.NewUUID(), CreationTimestamp: metav1.Now(),
+		Labels: map[string]string{"app": app.name, "pod-template-hash": fmt.Sprint("hash", n/podsPerApp)},
+		Spec:   corev1.PodSpec{NodeName: node, Containers: []corev1.Container{{Name: "main", Image: "none"}}},
 		Status: corev1.PodStatus{
 			Phase: corev1.PodRunning, PodIP: ip, PodIPs: []corev1.PodIP{{IP: ip}},
 			Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
@@ -106,9 +104,9 @@ func (s *soak) replacePods(t *testing.T, apps []*soakApp, count int) {
 		app.pods = nil
 		slice := &discoveryv1.EndpointSlice{
 			AddressType: discoveryv1.AddressTypeIPv4, Ports: []discoveryv1.EndpointPort{{Name: new("http"), Port: new(int32(8080))}},
-			ObjectMeta: metav1.ObjectMeta{Namespace: app.namespace, Name: app.name, Labels: map[string]string{
+			Namespace: app.namespace, Name: app.name, Labels: map[string]string{
 				discoveryv1.LabelServiceName: app.name, discoveryv1.LabelManagedBy: "endpointslice-controller.k8s.io",
-			}},
+			},
 		}
 		for n := range count {
 			pod := s.newPod(app, app.local || n%2 == 0)
@@ -156,11 +154,11 @@ func (s *soak) reportNodes(t *testing.T, apps []*soakApp) {
 func (s *soak) expose(t *testing.T, apps []*soakApp, pods int) {
 	t.Helper()
 	for _, app := range apps {
-		rigtest.Must(t, client.IgnoreAlreadyExists(s.API.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: app.namespace}})))
+		rigtest.Must(t, client.IgnoreAlreadyExists(s.API.Create(t.Context(), &corev1.Namespace{Name: app.namespace})))
 	}
 	s.replacePods(t, apps, pods)
 	for _, app := range apps {
-		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: app.namespace, Name: app.name}, Spec: corev1.ServiceSpec{
+		service := &corev1.Service{Namespace: app.namespace, Name: app.name, Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": app.name}, AllocateLoadBalancerNodePorts: new(false),
 			Ports: []corev1.ServicePort{{Name: "http", Port: 80, TargetPort: intstr.FromInt32(8080)}},
 		}}
@@ -258,7 +256,7 @@ func (s *soak) remove(t *testing.T, apps []*soakApp) {
 		s.etcd(t, nil, podKeys(app.pods))
 		all.Go(func() error {
 			ctx, named := t.Context(), metav1.ObjectMeta{Namespace: app.namespace, Name: app.name}
-			namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: app.namespace}}
+			namespace := &corev1.Namespace{Name: app.namespace}
 			err := errors.Join(s.API.Delete(ctx, namespace), s.API.Delete(ctx, &corev1.Service{ObjectMeta: named}),
 				s.API.Delete(ctx, &discoveryv1.EndpointSlice{ObjectMeta: named}), client.IgnoreNotFound(s.API.Delete(ctx, &app.servers[0])),
 				s.API.DeleteAllOf(ctx, &corev1.Event{}, client.InNamespace(app.namespace)), s.API.Get(ctx, client.ObjectKeyFromObject(namespace), namespace))

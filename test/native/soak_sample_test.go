@@ -55,7 +55,7 @@ func (s *soak) sample(t *testing.T, name string) growth.Sample {
 	for kind, version := range map[string]string{
 		"AddressClaim": own, "VirtualServer": own, "RealServerNode": own, "Director": own, "Lease": "coordination.k8s.io/v1",
 	} {
-		list := &metav1.PartialObjectMetadataList{TypeMeta: metav1.TypeMeta{Kind: kind + "List", APIVersion: version}}
+		list := &metav1.PartialObjectMetadataList{Kind: kind + "List", APIVersion: version}
 		rigtest.Must(t, s.API.List(t.Context(), list))
 		sample["API: "+kind+"s"] = growth.Figure{Value: float64(len(list.Items))}
 	}

@@ -179,7 +179,7 @@ func (s *soak) addNodes(t *testing.T) (old []string) {
 			Name: fmt.Sprintf("auto%05d", n), MAC: fmt.Sprintf("52:54:00:22:%02x:%02x", n/256, n%256),
 			Addresses: []string{fmt.Sprintf("10.10.%d.%d/16", 16+n/250, 1+n%250)}, Setup: []string{"route add local 240.0.0.0/4 dev lo"},
 		}
-		agent := &v1alpha1.RealServerNode{ObjectMeta: metav1.ObjectMeta{Name: host.Name}, Spec: v1alpha1.RealServerNodeSpec{NodeName: host.Name}}
+		agent := &v1alpha1.RealServerNode{Name: host.Name, Spec: v1alpha1.RealServerNodeSpec{NodeName: host.Name}}
 		rigtest.Must(t, errors.Join(network.Add(t.Context(), host), s.API.AddNode(t.Context(), host, nil), s.API.Create(t.Context(), agent)))
 		agent.Status.Addresses = host.Addresses
 		agent.Status.Capabilities = []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges, v1alpha1.CapabilityDeliveryProbe}

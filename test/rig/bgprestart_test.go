@@ -202,7 +202,7 @@ func (s restartSite) switchesSetting(t *testing.T) {
 // leavesDaemonSet stops a director that is still in its pool, but that cleans up because no pod will follow.
 func (s restartSite) leavesDaemonSet(t *testing.T) {
 	elsewhere := map[string]string{"example.com/absent": "true"}
-	set := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: objects.Namespace, Name: "lvs-operator-director"}}
+	set := &appsv1.DaemonSet{Namespace: objects.Namespace, Name: "lvs-operator-director"}
 	set.Spec.Selector = &metav1.LabelSelector{MatchLabels: elsewhere}
 	set.Spec.Template.Labels = elsewhere
 	set.Spec.Template.Spec = corev1.PodSpec{NodeSelector: elsewhere, Containers: []corev1.Container{{Name: "director", Image: "none"}}}

@@ -14,7 +14,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/load"
@@ -60,7 +59,7 @@ func newBGPSite(t *testing.T, directors int, changes ...func(*v1alpha1.DirectorP
 }
 
 func bgpSecret() *corev1.Secret {
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: objects.Namespace, Name: v1alpha1.BGPSecret}, StringData: map[string]string{"router": "PASSWORD\n"}}
+	return &corev1.Secret{Namespace: objects.Namespace, Name: v1alpha1.BGPSecret, StringData: map[string]string{"router": "PASSWORD\n"}}
 }
 
 func withMaglev(spec *v1alpha1.VirtualServerSpec) {

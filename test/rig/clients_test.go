@@ -10,7 +10,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/load"
@@ -63,7 +62,7 @@ func TestFloodingClientOfAService(t *testing.T) {
 	in := newIncident(p, shopAddress, farIP)
 	in.set = func(t *testing.T, fields string) {
 		t.Helper()
-		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "shop"}}
+		service := &corev1.Service{Namespace: "default", Name: "shop"}
 		p.Patch(t, service, fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}}}`, v1alpha1.AnnotationBalancing, fields))
 	}
 	in.resolve(t)

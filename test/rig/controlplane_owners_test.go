@@ -148,8 +148,8 @@ func TestControlPlaneAddressIsReserved(t *testing.T) {
 	defer stop()
 	c.Directors[0].Manager.Start(t)
 	c.Create(t, &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "tenant"},
-		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{{Port: 6443}}},
+		Namespace: "default", Name: "tenant",
+		Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{{Port: 6443}}},
 	})
 	rigtest.Eventually(t, time.Minute, func() error {
 		return c.API.Get(t.Context(), client.ObjectKey{Name: "192.168.11.101"}, &v1alpha1.AddressClaim{})

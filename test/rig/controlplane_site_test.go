@@ -191,7 +191,7 @@ func answersHTTP(endpoint string) bool {
 // six watches whether that still delivers events.
 func (c *controlPlane) observe(t *testing.T, endpoint string, event func()) (failing time.Duration, survived map[string]bool) {
 	t.Helper()
-	marker := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: fmt.Sprint("marker-", time.Now().Unix())}}
+	marker := &corev1.Secret{Namespace: metav1.NamespaceDefault, Name: fmt.Sprint("marker-", time.Now().Unix())}
 	watches := map[string]watch.Interface{}
 	for range 6 {
 		core, local := apiClient(t, network.Client, endpoint)

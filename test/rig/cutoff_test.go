@@ -89,7 +89,7 @@ func TestFloatingHostDies(t *testing.T) {
 	const hostBound = 1500 * time.Millisecond
 	p := pool{rigtest.New(t)}
 	p.AddDirector(t)
-	vs := &v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault}}
+	vs := &v1alpha1.VirtualServer{Namespace: metav1.NamespaceDefault}
 	rigtest.Decode(t, rigtest.FloatingSample, vs)
 	for _, host := range []string{network.RS1, network.RS2} {
 		rigtest.AddVIP(t, host, floatingVIP)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
@@ -68,7 +67,7 @@ func TestFailStatic(t *testing.T) {
 	t.Run("a dead director that left the pool yields to a rebooted one", func(t *testing.T) {
 		second.Director.Kill(t)
 		second.Unlabel(t, objects.DirectorLabel)
-		rigtest.Must(t, p.API.Delete(t.Context(), &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: second.Name}}))
+		rigtest.Must(t, p.API.Delete(t.Context(), &v1alpha1.Director{Name: second.Name}))
 		first.PowerOff(t)
 		wantAnnouncer(t, second)
 		first.PowerOn(t)

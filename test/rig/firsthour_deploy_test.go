@@ -36,7 +36,7 @@ func prepareService(c *trial) {
 		protocol = corev1.ProtocolUDP
 	}
 	c.service = &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: c.server, Annotations: map[string]string{v1alpha1.AnnotationAddresses: c.vip}},
+		Namespace: pod.Namespace, Name: c.server, Annotations: map[string]string{v1alpha1.AnnotationAddresses: c.vip},
 		Spec: corev1.ServiceSpec{
 			Type:       corev1.ServiceTypeLoadBalancer,
 			Selector:   pod.Labels,
@@ -45,7 +45,7 @@ func prepareService(c *trial) {
 		},
 	}
 	c.slice = &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Namespace: pod.Namespace, Name: c.server, Labels: map[string]string{discoveryv1.LabelServiceName: c.server}},
+		Namespace: pod.Namespace, Name: c.server, Labels: map[string]string{discoveryv1.LabelServiceName: c.server},
 		AddressType: discoveryv1.AddressType(family),
 		Ports:       []discoveryv1.EndpointPort{{Port: new(int32(80)), Protocol: &protocol}},
 		Endpoints: []discoveryv1.Endpoint{{

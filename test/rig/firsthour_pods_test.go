@@ -97,7 +97,7 @@ func blockPod(c *trial) { c.drop(c.node.Name, "forward", "ip daddr $SERVER") }
 // createPolicy creates only the object, because the rig has no network plugin to enforce it.
 func createPolicy(c *trial, rules ...networkingv1.NetworkPolicyIngressRule) {
 	c.site.Create(c.t, &networkingv1.NetworkPolicy{
-		ObjectMeta: metav1.ObjectMeta{Namespace: c.service.Namespace, Name: c.server},
-		Spec:       networkingv1.NetworkPolicySpec{PodSelector: metav1.LabelSelector{MatchLabels: c.service.Spec.Selector}, Ingress: rules},
+		Namespace: c.service.Namespace, Name: c.server,
+		Spec: networkingv1.NetworkPolicySpec{PodSelector: metav1.LabelSelector{MatchLabels: c.service.Spec.Selector}, Ingress: rules},
 	})
 }

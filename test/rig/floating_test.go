@@ -53,7 +53,7 @@ func TestFloatingAddress(t *testing.T) {
 		rigtest.AddVIP(t, host, floatingVIP)
 		rigtest.Respond(t, host, ":5353")
 	}
-	vs := &v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault}}
+	vs := &v1alpha1.VirtualServer{Namespace: metav1.NamespaceDefault}
 	rigtest.Decode(t, rigtest.FloatingSample, vs)
 	p.Create(t, vs)
 	p.awaitFloating(t, network.RS1, rigtest.RS1IP)
@@ -138,7 +138,7 @@ func TestClientsOnFloatingServers(t *testing.T) {
 	if got := replier(t, network.Dial(network.RS2), "tcp", rigtest.HTTP(floatingVIP)); got != "" {
 		t.Errorf("without a director for the address, %s answers", got)
 	}
-	vs := &v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault}}
+	vs := &v1alpha1.VirtualServer{Namespace: metav1.NamespaceDefault}
 	rigtest.Decode(t, rigtest.FloatingSample, vs)
 	vs6 := vs.DeepCopy()
 	vs6.Name = "floating6"

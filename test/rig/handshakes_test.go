@@ -205,7 +205,7 @@ func (c handshakeCase) create(t *testing.T, r *rigtest.Rig) {
 		address = c.pod.Status.PodIPs[1].IP
 	}
 	r.Create(t, &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: c.name, Labels: map[string]string{discoveryv1.LabelServiceName: c.name}},
+		Namespace: "default", Name: c.name, Labels: map[string]string{discoveryv1.LabelServiceName: c.name},
 		AddressType: discoveryv1.AddressType(family),
 		Ports:       []discoveryv1.EndpointPort{{Name: new("http"), Port: new(cmp.Or(c.targetPort, 80))}, {Name: new("other"), Port: new(int32(80))}},
 		Endpoints: []discoveryv1.Endpoint{{
@@ -214,7 +214,7 @@ func (c handshakeCase) create(t *testing.T, r *rigtest.Rig) {
 		}},
 	})
 	r.Create(t, &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: c.name, Annotations: map[string]string{v1alpha1.AnnotationAddresses: c.vip}},
+		Namespace: "default", Name: c.name, Annotations: map[string]string{v1alpha1.AnnotationAddresses: c.vip},
 		Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, Selector: c.pod.Labels, IPFamilies: []corev1.IPFamily{family},
 			Ports: []corev1.ServicePort{{Name: "http", Port: 80}, {Name: "other", Port: 8000}},

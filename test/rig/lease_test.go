@@ -73,8 +73,8 @@ func checkRenewal(before, after *coordinationv1.Lease) error {
 func TestCheckRenewal(t *testing.T) {
 	at := metav1.NewMicroTime(time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC))
 	before := &coordinationv1.Lease{
-		ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{"epoch": "1"}, ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "director"}}},
-		Spec:       coordinationv1.LeaseSpec{HolderIdentity: new("a"), RenewTime: &at},
+		Annotations: map[string]string{"epoch": "1"}, ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "director"}},
+		Spec: coordinationv1.LeaseSpec{HolderIdentity: new("a"), RenewTime: &at},
 	}
 	for name, tc := range map[string]struct {
 		change  func(*coordinationv1.Lease)

@@ -10,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
@@ -32,7 +31,7 @@ func newMultusService(t *testing.T, r *rigtest.Rig, node *rigtest.Node, n int, m
 	onLAN := func(n int) []string { return []string{fmt.Sprint("192.168.11.", n), fmt.Sprint("fd00:11::", n)} }
 	s := multusService{node: node, pod: node.AddDualStackPod(t, name, map[string]string{"app": name}), vips: onLAN(200 + n), secondary: onLAN(70 + n)}
 	s.service = &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Annotations: map[string]string{v1alpha1.AnnotationAddresses: strings.Join(s.vips, ",")}},
+		Namespace: "default", Name: name, Annotations: map[string]string{v1alpha1.AnnotationAddresses: strings.Join(s.vips, ",")},
 		Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, Selector: s.pod.Labels, Ports: []corev1.ServicePort{{Port: 80}},
 			IPFamilyPolicy: new(corev1.IPFamilyPolicyRequireDualStack),
@@ -43,7 +42,7 @@ func newMultusService(t *testing.T, r *rigtest.Rig, node *rigtest.Node, n int, m
 	}
 	for i, family := range []discoveryv1.AddressType{discoveryv1.AddressTypeIPv4, discoveryv1.AddressTypeIPv6} {
 		r.Create(t, &discoveryv1.EndpointSlice{
-			ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprint(name, "-", i), Labels: map[string]string{discoveryv1.LabelServiceName: name}},
+			Namespace: "default", Name: fmt.Sprint(name, "-", i), Labels: map[string]string{discoveryv1.LabelServiceName: name},
 			AddressType: family, Ports: []discoveryv1.EndpointPort{{Port: new(int32(80))}},
 			Endpoints: []discoveryv1.Endpoint{{
 				Addresses: []string{s.pod.Status.PodIPs[i].IP}, NodeName: &node.Name,

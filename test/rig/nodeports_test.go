@@ -10,7 +10,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -47,7 +46,7 @@ func TestPortsOfNodes(t *testing.T) {
 		ip6 := "fd00:11::" + node.IP()[len("192.168.11."):]
 		status := fmt.Appendf(nil, `{"status":{"addresses":[{"type":"InternalIP","address":%q},{"type":"InternalIP","address":%q}]}}`,
 			node.IP(), ip6)
-		object := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node.Name}}
+		object := &corev1.Node{Name: node.Name}
 		rigtest.Must(t, p.API.Status().Patch(t.Context(), object, client.RawPatch(types.MergePatchType, status)))
 		pod := node.AddDualStackPod(t, fmt.Sprint("pod-", i), nil)
 		rigtest.Sh(t, node.Name, fmt.Sprintf(nodePortRules, node.IP(), ip6, pod.Status.PodIP, pod.Status.PodIPs[1].IP))

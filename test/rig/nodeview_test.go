@@ -116,7 +116,7 @@ func (n managedNode) listedVIPs(t *testing.T) (lines []string) {
 	if err != nil {
 		return []string{"hostname fails"}
 	}
-	for _, address := range strings.Fields(out) {
+	for address := range strings.FieldsSeq(out) {
 		if slices.Contains(managedVIPs, address) {
 			lines = append(lines, "hostname -I prints the VIP "+address)
 		}

@@ -96,7 +96,7 @@ func (s site) namesMissingPermissions(t *testing.T) {
 	const why = "why --as alex " + webVIP
 	user, view := []rbacv1.Subject{{Kind: rbacv1.UserKind, Name: "alex"}}, rbacv1.RoleRef{Kind: "ClusterRole", Name: "lvs-operator-view"}
 	bind := func(namespace string, role rbacv1.RoleRef) {
-		s.Create(t, &rbacv1.RoleBinding{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, GenerateName: "alex-"}, Subjects: user, RoleRef: role})
+		s.Create(t, &rbacv1.RoleBinding{Namespace: namespace, GenerateName: "alex-", Subjects: user, RoleRef: role})
 	}
 	wantLVS(t, why, 2, `cannot list resource "virtualservers"`)
 
@@ -107,7 +107,7 @@ func (s site) namesMissingPermissions(t *testing.T) {
 	bind(metav1.NamespaceDefault, rbacv1.RoleRef{Kind: "ClusterRole", Name: "lvs-operator-edit"})
 	awaitLVS(t, "enable --as alex "+rigtest.RS1IP, 0)
 
-	s.Create(t, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "alex"}, Subjects: user, RoleRef: view})
+	s.Create(t, &rbacv1.ClusterRoleBinding{Name: "alex", Subjects: user, RoleRef: view})
 	bind(objects.Namespace, rbacv1.RoleRef{Kind: "ClusterRole", Name: "system:aggregate-to-view"})
 	awaitLVS(t, "top --as alex", 2, "you lack the permission to create pods/portforward in namespace "+objects.Namespace)
 

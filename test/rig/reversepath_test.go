@@ -63,7 +63,7 @@ func TestReversePathFilterOnWorkers(t *testing.T) {
 	node = s.addFilteringWorker(t, host, "true")
 	// A tunnel leads to an InternalIP.
 	addInternalIP := `[{"op":"add","path":"/status/addresses/-","value":{"type":"InternalIP","address":"fd00:12::33"}}]`
-	object := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node.Name}}
+	object := &corev1.Node{Name: node.Name}
 	rigtest.Must(t, s.API.Status().Patch(t.Context(), object, client.RawPatch(types.JSONPatchType, []byte(addInternalIP))))
 	s.wantFiltered(t, node, network.Client, 3, v1alpha1.ReasonReversePathFiltered, func(ready metav1.Condition) string { return commandIn(t, ready) })
 }

@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -27,8 +26,8 @@ func allowServices(spec *v1alpha1.DirectorPoolSpec) {
 func createRangeService(t *testing.T, r *rigtest.Rig, pods ...*corev1.Pod) *corev1.Service {
 	t.Helper()
 	service := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "rtp", Annotations: map[string]string{v1alpha1.AnnotationAddresses: "192.168.11.201,fd00:11::201"}},
-		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Selector: rtpLabels, IPFamilyPolicy: new(corev1.IPFamilyPolicyRequireDualStack)},
+		Namespace: "default", Name: "rtp", Annotations: map[string]string{v1alpha1.AnnotationAddresses: "192.168.11.201,fd00:11::201"},
+		Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Selector: rtpLabels, IPFamilyPolicy: new(corev1.IPFamilyPolicyRequireDualStack)},
 	}
 	var ports []discoveryv1.EndpointPort
 	for port := int32(61); port <= 80; port++ {
@@ -40,7 +39,7 @@ func createRangeService(t *testing.T, r *rigtest.Rig, pods ...*corev1.Pod) *core
 	}
 	for i, family := range []discoveryv1.AddressType{discoveryv1.AddressTypeIPv4, discoveryv1.AddressTypeIPv6} {
 		slice := &discoveryv1.EndpointSlice{
-			ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprint("rtp-", i), Labels: map[string]string{discoveryv1.LabelServiceName: service.Name}},
+			Namespace: "default", Name: fmt.Sprint("rtp-", i), Labels: map[string]string{discoveryv1.LabelServiceName: service.Name},
 			AddressType: family, Ports: ports,
 		}
 		for _, pod := range pods {

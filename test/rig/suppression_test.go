@@ -212,7 +212,7 @@ func TestSilentWorkerThatLives(t *testing.T) {
 		wantAnswers(t, rigtest.HTTP(webVIP), map[string]int{"pod-worker1": 3, "pod-worker2": 3})
 	})
 	t.Run("its kubelet renews its Lease", func(t *testing.T) {
-		lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: corev1.NamespaceNodeLease, Name: "worker1"}}
+		lease := &coordinationv1.Lease{Namespace: corev1.NamespaceNodeLease, Name: "worker1"}
 		lease.Spec.RenewTime = new(metav1.NowMicro())
 		p.Create(t, lease)
 		silence(t, dropDirectors)

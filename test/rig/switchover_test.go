@@ -15,7 +15,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -71,9 +70,9 @@ func newDatabaseSite(t *testing.T, r *rigtest.Rig, director *rigtest.Node, sched
 	worker.Manager.Start(t)
 	s := &databaseSite{Rig: r, vips: vips, clients: []string{network.Far}}
 	service := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db", Annotations: map[string]string{
+		Namespace: "default", Name: "db", Annotations: map[string]string{
 			v1alpha1.AnnotationAddresses: strings.Join(vips, ","), v1alpha1.AnnotationBalancing: primaryCheck,
-		}},
+		},
 		Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": "db"}, Ports: []corev1.ServicePort{{Port: 80}},
 			ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyLocal, IPFamilyPolicy: new(corev1.IPFamilyPolicyRequireDualStack),
@@ -104,7 +103,7 @@ func newDatabaseSite(t *testing.T, r *rigtest.Rig, director *rigtest.Node, sched
 func (s *databaseSite) createSlices(t *testing.T, pods []*corev1.Pod) {
 	for i, family := range []discoveryv1.AddressType{discoveryv1.AddressTypeIPv4, discoveryv1.AddressTypeIPv6} {
 		slice := &discoveryv1.EndpointSlice{
-			ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprint("db-", i), Labels: map[string]string{discoveryv1.LabelServiceName: "db"}},
+			Namespace: "default", Name: fmt.Sprint("db-", i), Labels: map[string]string{discoveryv1.LabelServiceName: "db"},
 			AddressType: family, Ports: []discoveryv1.EndpointPort{{Port: new(int32(80))}},
 		}
 		for _, pod := range pods {

@@ -16,7 +16,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -142,11 +141,11 @@ func (s *vpnSite) createService(t *testing.T, v *vpnService, class *string) *cor
 		family, index = corev1.IPv6Protocol, 1
 	}
 	service := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: v.name, Annotations: v.annotations},
-		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, LoadBalancerClass: class, IPFamilies: []corev1.IPFamily{family}},
+		Namespace: "default", Name: v.name, Annotations: v.annotations,
+		Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, LoadBalancerClass: class, IPFamilies: []corev1.IPFamily{family}},
 	}
 	slice := &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: v.name, Labels: map[string]string{discoveryv1.LabelServiceName: v.name}},
+		Namespace: "default", Name: v.name, Labels: map[string]string{discoveryv1.LabelServiceName: v.name},
 		AddressType: discoveryv1.AddressType(family),
 	}
 	service.Spec.Selector = map[string]string{"app": "web"}

@@ -55,7 +55,7 @@ func TestWebhookFollowsAFloatingAddress(t *testing.T) {
 	}
 	p.AddDirector(t)
 	p.AddDirector(t)
-	vs := &v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault}}
+	vs := &v1alpha1.VirtualServer{Namespace: metav1.NamespaceDefault}
 	rigtest.Decode(t, rigtest.FloatingSample, vs)
 	p.Create(t, vs)
 	const addresses = `.*"addresses":\["` + floatingVIP + `"\]`

@@ -139,8 +139,8 @@ func (s site) configurationFaults() []fault {
 	service := func(kind corev1.ServiceType, class *string) func(*testing.T, string) {
 		return func(t *testing.T, _ string) {
 			s.Create(t, &corev1.Service{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "second"},
-				Spec:       corev1.ServiceSpec{Type: kind, LoadBalancerClass: class, Ports: []corev1.ServicePort{{Port: 8000}}},
+				Namespace: "default", Name: "second",
+				Spec: corev1.ServiceSpec{Type: kind, LoadBalancerClass: class, Ports: []corev1.ServicePort{{Port: 8000}}},
 			})
 		}
 	}

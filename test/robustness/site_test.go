@@ -62,7 +62,7 @@ func newSite(t *testing.T) *site {
 		rigtest.Must(t, network.SuppressARP(t.Context(), network.Outside()...))
 	}
 	s.Create(t, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: objects.Namespace, Name: v1alpha1.BGPSecret}, StringData: map[string]string{"router": "PASSWORD"},
+		Namespace: objects.Namespace, Name: v1alpha1.BGPSecret, StringData: map[string]string{"router": "PASSWORD"},
 	})
 	if *racks {
 		rigtest.StartFabric(t, rigtest.BIRD)
@@ -203,7 +203,7 @@ func (s *site) selectWorkers(t *testing.T) {
 		node := s.nodes[name]
 		own := []string{node.IP(), netip.MustParsePrefix(node.Addresses[1]).Addr().String()}
 		patch := fmt.Appendf(nil, `[{"op":"add","path":"/status/addresses/-","value":{"type":"InternalIP","address":%q}}]`, own[1])
-		object := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		object := &corev1.Node{Name: name}
 		rigtest.Must(t, s.API.Status().Patch(t.Context(), object, client.RawPatch("application/json-patch+json", patch)))
 		s.hosts[name] = startServer(t, name, name, own)
 	}
@@ -233,10 +233,8 @@ func virtualServer(service robustness.Service, family int, servers ...string) *v
 // addService creates a dual-stack Service with a pod on each of robustness.PodNodes.
 func (s *site) addService(t *testing.T) {
 	s.Create(t, &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: metav1.NamespaceDefault, Name: string(robustness.Node),
-			Annotations: map[string]string{v1alpha1.AnnotationEgress: strconv.FormatBool(!*racks)},
-		},
+		Namespace: metav1.NamespaceDefault, Name: string(robustness.Node),
+		Annotations: map[string]string{v1alpha1.AnnotationEgress: strconv.FormatBool(!*racks)},
 		Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, IPFamilyPolicy: new(corev1.IPFamilyPolicyRequireDualStack), Selector: podLabels,
 			Ports: []corev1.ServicePort{{Name: "tcp", Port: 80}, {Name: "udp", Port: 80, Protocol: corev1.ProtocolUDP}},

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/features"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
@@ -270,7 +269,7 @@ func (c *cluster) setup(mgr manager.Manager) error {
 	c.planner.Store(planner)
 	c.nodeLeases.Store(&directorcontroller.NodeLeases{Cache: mgr.GetClient(), Live: c.live})
 	c.siteChanged.Notify()
-	own := &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: c.options.node}}
+	own := &v1alpha1.Director{Name: c.options.node}
 	return errors.Join(mgr.Add(c.repairs.Events(mgr.GetClient(), recorder, own)), mgr.Add(c.reportFullTable(mgr.GetClient(), recorder)))
 }
 

@@ -36,7 +36,7 @@ func TestPreemptionDelayDependsOnConnectionSync(t *testing.T) {
 func TestSyncIDIsDerivedFromPoolUID(t *testing.T) {
 	seen := map[uint8]bool{}
 	for i := range 1000 {
-		pool := v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{UID: types.UID(fmt.Sprintf("uid-%d", i))}}
+		pool := v1alpha1.DirectorPool{UID: types.UID(fmt.Sprintf("uid-%d", i))}
 		id := poolOf(pool).ConnectionSync.ID
 		if id == 0 || id != poolOf(pool).ConnectionSync.ID {
 			t.Fatalf("pool %d has syncID %d, want a stable nonzero ID", i, id)

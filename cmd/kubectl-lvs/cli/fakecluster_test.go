@@ -21,7 +21,6 @@ import (
 
 	"github.com/gorilla/websocket"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/portforward"
 	"k8s.io/streaming/pkg/httpstream"
 	"k8s.io/streaming/pkg/httpstream/spdy"
@@ -83,9 +82,7 @@ func (c *fakeCluster) populate(nodes int) {
 	add := func(resource string, object any) { c.lists[resource] = append(c.lists[resource], object) }
 	addPod := func(component, node string) {
 		add("pods", corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{
-				Namespace: "lvs-operator-system", Name: component + "-" + node, Labels: map[string]string{"app.kubernetes.io/component": component},
-			},
+			Namespace: "lvs-operator-system", Name: component + "-" + node, Labels: map[string]string{"app.kubernetes.io/component": component},
 			Spec:   corev1.PodSpec{NodeName: node, Containers: []corev1.Container{{Ports: []corev1.ContainerPort{{Name: "health", ContainerPort: 8081}}}}},
 			Status: corev1.PodStatus{Phase: corev1.PodRunning},
 		})
@@ -95,14 +92,14 @@ func (c *fakeCluster) populate(nodes int) {
 	}
 	var table []telemetry.Port
 	for n := range nodes {
-		vs := v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprint("app-", n)}}
+		vs := v1alpha1.VirtualServer{Namespace: "default", Name: fmt.Sprint("app-", n)}
 		vs.Spec.Addresses, vs.Spec.Ports = []v1alpha1.IPAddress{v1alpha1.IPAddress(address(1, n).String())}, []v1alpha1.Port{{Port: 80}}
 		add("virtualservers", vs)
 		port := cluster.SpecPorts(&vs)[0]
 		port.Namespace, port.VirtualServer = vs.Namespace, vs.Name
 		table = append(table, port)
 
-		node := v1alpha1.RealServerNode{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("node-", n)}}
+		node := v1alpha1.RealServerNode{Name: fmt.Sprint("node-", n)}
 		node.Status.Addresses = []string{address(2, n).String() + "/16"}
 		for _, i := range slices.Compact([]int{0, n}) {
 			node.Status.VirtualServers = append(node.Status.VirtualServers, "default/"+table[i].VirtualServer)
@@ -122,7 +119,7 @@ func (c *fakeCluster) populate(nodes int) {
 		addPod(cluster.Agent, node.Name)
 	}
 	for _, name := range []string{"lb-1", "lb-2"} {
-		add("directors", v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: name}})
+		add("directors", v1alpha1.Director{Name: name})
 		addPod(cluster.Director, name)
 		for _, port := range table {
 			port.Announced = name == "lb-1"

@@ -71,7 +71,7 @@ Priorities and the balancing of groups can move VIPs back later. --hold prevents
 
 func (s *session) handover(ctx context.Context, name string, o handoverOptions) (result handoverResult, err error) {
 	annotate := func(ctx context.Context, value string) error {
-		return cluster.Annotate(ctx, s.client, &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: name}}, v1alpha1.AnnotationStandby, value)
+		return cluster.Annotate(ctx, s.client, &v1alpha1.Director{Name: name}, v1alpha1.AnnotationStandby, value)
 	}
 	result.Director = name
 	if o.release {

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -40,7 +39,7 @@ func TestTenantGetsItsNamespaceAndTheMissingPermissions(t *testing.T) {
 	}
 	want := &State{
 		Operator:       "lvs",
-		VirtualServers: []v1alpha1.VirtualServer{{ObjectMeta: metav1.ObjectMeta{Name: "web"}}},
+		VirtualServers: []v1alpha1.VirtualServer{{Name: "web"}},
 		Gaps: []string{
 			"no live data: you lack the permission to list pods and create pods/portforward in namespace lvs",
 			"you lack the permission to list directors.lvs-operator.io",

@@ -30,7 +30,7 @@ func TestFirstElectionIsNoTakeover(t *testing.T) {
 		age    time.Duration
 		want   int
 	}{{election.Absent, 20 * time.Second, 0}, {election.Absent, time.Hour, 1}, {election.Expired, 20 * time.Second, 1}} {
-		d := v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.Now()}}
+		d := v1alpha1.Director{CreationTimestamp: metav1.Now()}
 		d.Status.LastTransition = &v1alpha1.DirectorTransition{Reason: "Active: " + string(tc.reason), Time: metav1.NewTime(time.Now().Add(tc.age))}
 		if got := recentTakeovers(t.Context(), oneDirector{director: d}); len(got) != tc.want {
 			t.Errorf("%+v: got %v", tc, got)

@@ -20,7 +20,7 @@ var chartLabels = map[string]string{"helm.sh/chart": "lvs-operator-0.9.0", "app.
 func withPool(name string, labels map[string]string) change {
 	return func(s *site) {
 		s.state.SeesPools = true
-		s.state.Pools = append(s.state.Pools, v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}})
+		s.state.Pools = append(s.state.Pools, v1alpha1.DirectorPool{Name: name, Labels: labels})
 	}
 }
 
@@ -156,7 +156,7 @@ func TestChartsVirtualServerIsNotEdited(t *testing.T) {
 func TestServiceThatNoManagerHandles(t *testing.T) {
 	labels := map[string]string{"app.kubernetes.io/component": "manager"}
 	managerIsInstalled := func(s *site) {
-		manager := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "lvs", Name: "manager"}}
+		manager := &appsv1.Deployment{Namespace: "lvs", Name: "manager"}
 		manager.Spec.Template.Labels = labels
 		s.objects = append(s.objects, manager)
 	}

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 )
@@ -18,9 +17,9 @@ func installedBy(installer cluster.Installer) change {
 func managerRuns(args ...string) change {
 	return func(s *site) {
 		s.state.Pods = append(s.state.Pods, corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app.kubernetes.io/component": "manager"}},
-			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Args: args}}},
-			Status:     corev1.PodStatus{Phase: corev1.PodRunning},
+			Labels: map[string]string{"app.kubernetes.io/component": "manager"},
+			Spec:   corev1.PodSpec{Containers: []corev1.Container{{Args: args}}},
+			Status: corev1.PodStatus{Phase: corev1.PodRunning},
 		})
 	}
 }

@@ -60,12 +60,12 @@ func newWorld() *world {
 	}
 	for _, node := range []string{"a", "b"} {
 		w.state.Directors = append(w.state.Directors, v1alpha1.Director{
-			ObjectMeta: metav1.ObjectMeta{Name: node},
-			Status:     v1alpha1.DirectorStatus{MAC: "mac-" + node, Conditions: []metav1.Condition{{Type: "Candidate", Status: "True"}}},
+			Name:   node,
+			Status: v1alpha1.DirectorStatus{MAC: "mac-" + node, Conditions: []metav1.Condition{{Type: "Candidate", Status: "True"}}},
 		})
 		w.state.Pods = append(w.state.Pods, corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app.kubernetes.io/component": "director"}},
-			Spec:       corev1.PodSpec{NodeName: node}, Status: corev1.PodStatus{Phase: corev1.PodRunning},
+			Labels: map[string]string{"app.kubernetes.io/component": "director"},
+			Spec:   corev1.PodSpec{NodeName: node}, Status: corev1.PodStatus{Phase: corev1.PodRunning},
 		})
 		port, _ := cluster.FromStatus(w.vs, &cluster.SpecPorts(w.vs)[0])
 		port.Announced, port.Traffic = node == "a", &telemetry.Traffic{}

@@ -35,8 +35,8 @@ func TestEgressNeedsConditionAndProbe(t *testing.T) {
 		w.vs.Spec.Egress = &v1alpha1.Egress{}
 		w.vs.Status.Conditions = append(w.vs.Status.Conditions, metav1.Condition{Type: v1alpha1.ConditionEgressReady, Status: tc.condition})
 		w.state.RealServerNodes = []v1alpha1.RealServerNode{{
-			ObjectMeta: metav1.ObjectMeta{Name: agent.Node},
-			Status:     v1alpha1.RealServerNodeStatus{Egress: []v1alpha1.NodeEgress{{VirtualServer: "shop/web"}}},
+			Name:   agent.Node,
+			Status: v1alpha1.RealServerNodeStatus{Egress: []v1alpha1.NodeEgress{{VirtualServer: "shop/web"}}},
 		}}
 		report, err := Run(t.Context(), w, &w.state, Query{Target: telemetry.Target{VIP: netip.MustParseAddr("192.0.2.1")}})
 		if err != nil || report.Status != tc.want {

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
@@ -16,9 +15,9 @@ func hostPortOn(node string) change {
 			s.state.Directors[i].Status.KubeProxyMode = v1alpha1.KubeProxyNFTables
 		}
 		s.objects = append(s.objects, &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "ingress", Name: "controller"},
-			Spec:       corev1.PodSpec{NodeName: node, Containers: []corev1.Container{{Ports: []corev1.ContainerPort{{HostPort: 80}}}}},
-			Status:     corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: "10.244.1.7"}}},
+			Namespace: "ingress", Name: "controller",
+			Spec:   corev1.PodSpec{NodeName: node, Containers: []corev1.Container{{Ports: []corev1.ContainerPort{{HostPort: 80}}}}},
+			Status: corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: "10.244.1.7"}}},
 		})
 	}
 }

@@ -125,7 +125,7 @@ func enableCommand(ctx context.Context, api client.Reader, vs *v1alpha1.VirtualS
 	}
 	server := &servers[i]
 	enable := "kubectl lvs enable -n " + vs.Namespace
-	for _, text := range strings.Split(vs.Annotations[v1alpha1.AnnotationDrainedServers], ",") {
+	for text := range strings.SplitSeq(vs.Annotations[v1alpha1.AnnotationDrainedServers], ",") {
 		if addr, _ := netip.ParseAddr(strings.TrimSpace(text)); addr == server.Address.Addr() {
 			return enable + " --virtualserver " + vs.Name + " " + addr.String()
 		}

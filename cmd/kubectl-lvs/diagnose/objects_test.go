@@ -27,7 +27,7 @@ func (w *world) wantProblem(t *testing.T, cause, advice string) {
 }
 
 func TestDelegatedLocalServiceFailsAlthoughProbesPass(t *testing.T) {
-	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"}}
+	service := &corev1.Service{Namespace: "shop", Name: "web"}
 	service.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionAddressReady, Status: "False", Reason: "TrafficPolicyLocal"}}
 	w := newWorld()
 	w.Reader = fake.NewClientBuilder().WithObjects(service).Build()
@@ -42,7 +42,7 @@ func TestRefusedBalancingIsShownButIsNoFailure(t *testing.T) {
 		"balancing ok":      {{Type: v1alpha1.ConditionBalancingApplied, Status: "True", Message: "a message"}},
 		"balancing skipped": {{Type: v1alpha1.ConditionBalancingApplied, Status: "False", Message: "a message"}},
 	} {
-		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"}}
+		service := &corev1.Service{Namespace: "shop", Name: "web"}
 		service.Status.Conditions = conditions
 		w := newWorld()
 		w.Reader = fake.NewClientBuilder().WithObjects(service).Build()
@@ -79,14 +79,14 @@ func TestNotPreparedHasTheAgentsRemedy(t *testing.T) {
 
 func TestOnlyPoliciesByAddressExplainADroppedProbe(t *testing.T) {
 	policy := func(name string, from networkingv1.NetworkPolicyPeer) networkingv1.NetworkPolicy {
-		return networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: networkingv1.NetworkPolicySpec{
+		return networkingv1.NetworkPolicy{Name: name, Spec: networkingv1.NetworkPolicySpec{
 			PodSelector: metav1.LabelSelector{MatchLabels: map[string]string{"policy": name}},
 			Ingress:     []networkingv1.NetworkPolicyIngressRule{{From: []networkingv1.NetworkPolicyPeer{from}}},
 		}}
 	}
 	var pods []corev1.Pod
 	for _, name := range []string{"address", "label", "none"} {
-		pods = append(pods, corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "by-" + name, Labels: map[string]string{"policy": name}}})
+		pods = append(pods, corev1.Pod{Name: "by-" + name, Labels: map[string]string{"policy": name}})
 	}
 	got := ingressPolicies([]networkingv1.NetworkPolicy{
 		policy("address", networkingv1.NetworkPolicyPeer{IPBlock: &networkingv1.IPBlock{CIDR: "192.0.2.10/32"}}),

@@ -114,7 +114,7 @@ func TestRemediesDoNotDependOnMessages(t *testing.T) {
 }
 
 func TestRemedyForAServiceThatExceedsALimit(t *testing.T) {
-	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"}}
+	service := &corev1.Service{Namespace: "shop", Name: "web"}
 	for _, reason := range []string{"SourceRangesInvalid", "TooLong"} {
 		service.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionAddressReady, Status: metav1.ConditionFalse, Reason: reason}}
 		w := newWorld()

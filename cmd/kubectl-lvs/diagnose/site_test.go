@@ -77,7 +77,7 @@ func (s *site) Probe(
 // runSite diagnoses a healthy site after the changes, which it applies in order.
 func runSite(t *testing.T, changes []change) Report {
 	t.Helper()
-	s := &site{world: newWorld(), service: &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"}}}
+	s := &site{world: newWorld(), service: &corev1.Service{Namespace: "shop", Name: "web"}}
 	s.query.Target.VIP = s.ports["a"].VIP
 	s.state.Directors[0].Status.Addresses = []string{"192.0.2.21/24", "2001:db8::21/64"}
 	s.state.Directors[1].Status.Addresses = []string{"192.0.2.22/24", "2001:db8::22/64"}
@@ -135,8 +135,8 @@ func withPod(s *site) {
 	port.Servers = append(port.Servers, pod)
 	s.agent.Servers = []telemetry.ServerProbe{{Address: podAddress, Direct: telemetry.Accepted}}
 	s.state.RealServerNodes = []v1alpha1.RealServerNode{{
-		ObjectMeta: metav1.ObjectMeta{Name: "worker"},
-		Status:     v1alpha1.RealServerNodeStatus{Addresses: []string{"192.0.2.9/24"}, VirtualServers: []string{"shop/web"}},
+		Name:   "worker",
+		Status: v1alpha1.RealServerNodeStatus{Addresses: []string{"192.0.2.9/24"}, VirtualServers: []string{"shop/web"}},
 	}}
 }
 

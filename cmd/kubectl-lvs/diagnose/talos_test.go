@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/telemetry"
@@ -13,7 +12,7 @@ import (
 func runsImage(node, image string) change {
 	return func(s *site) {
 		s.objects = append(s.objects, &corev1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: node}, Status: corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{OSImage: image}},
+			Name: node, Status: corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{OSImage: image}},
 		})
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -36,10 +35,10 @@ func (s *Subject) Set(ctx context.Context, c client.Client, servers []v1alpha1.V
 		return s.setAddress(ctx, c, servers, o, drained)
 	}
 	name := "node/" + s.Node
-	object := client.Object(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: s.Node}})
+	object := client.Object(&corev1.Node{Name: s.Node})
 	if s.Node == "" {
 		name = "pod/" + s.Pod.Name
-		object = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: s.Pod.Namespace, Name: s.Pod.Name}}
+		object = &corev1.Pod{Namespace: s.Pod.Namespace, Name: s.Pod.Name}
 	}
 	state := map[bool]v1alpha1.RealServerState{true: v1alpha1.RealServerDrained}[drained]
 	if err := cluster.Annotate(ctx, c, object, v1alpha1.AnnotationState, string(state)); err != nil {

@@ -70,7 +70,7 @@ func TestFind(t *testing.T) {
 	} {
 		s := newSite()
 		tc.change(s)
-		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"}}
+		service := &corev1.Service{Namespace: "shop", Name: "web"}
 		service.Spec.Selector = map[string]string{"app": "web"}
 		byNode := func(pod client.Object) []string { return []string{pod.(*corev1.Pod).Spec.NodeName} }
 		api := fake.NewClientBuilder().WithObjects(&s.pod, service).WithIndex(&corev1.Pod{}, "spec.nodeName", byNode).Build()

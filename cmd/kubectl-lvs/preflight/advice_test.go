@@ -24,14 +24,14 @@ type site struct {
 func newSite() site {
 	pod := func(component string, args ...string) corev1.Pod {
 		return corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app.kubernetes.io/component": component}},
-			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Args: args}}},
+			Labels: map[string]string{"app.kubernetes.io/component": component},
+			Spec:   corev1.PodSpec{Containers: []corev1.Container{{Args: args}}},
 		}
 	}
 	s := site{Facts: &Facts{}, in: &Installation{}}
 	s.in.Pods.Items = []corev1.Pod{pod("realserver"), pod("manager", "--services-without-class", "--internal-clients", "Auto")}
 	s.Services.Value.Items = []corev1.Service{{Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer}}}
-	s.Pools.Items = []v1alpha1.DirectorPool{{ObjectMeta: metav1.ObjectMeta{Name: "default"}}}
+	s.Pools.Items = []v1alpha1.DirectorPool{{Name: "default"}}
 	s.in.VirtualServers.Items = []v1alpha1.VirtualServer{{Spec: v1alpha1.VirtualServerSpec{
 		DirectorPoolName: "default", Addresses: []v1alpha1.IPAddress{"192.0.2.1", "192.0.2.2"}, Scheduler: v1alpha1.SchedulerMaglevHashing,
 		Ports: []v1alpha1.Port{{Port: 5432, Protocol: v1alpha1.ProtocolTCP}},
@@ -58,7 +58,7 @@ func internalClients(mode string) func(site) {
 }
 
 func virtualNodes(s site) {
-	s.Nodes.Value.Items = []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{hypervisorLabel: "true"}}}}
+	s.Nodes.Value.Items = []corev1.Node{{Labels: map[string]string{hypervisorLabel: "true"}}}
 }
 
 func policyFrom(peer networkingv1.NetworkPolicyPeer) func(site) {
@@ -124,9 +124,9 @@ func TestHealthyDefaultInstallationNeedsNothing(t *testing.T) {
 	s.vs.HealthChecks = []v1alpha1.HealthCheck{{Type: v1alpha1.HealthCheckTCP}}
 	for _, node := range []string{"a", "b"} {
 		s.Directors = append(s.Directors, v1alpha1.Director{
-			ObjectMeta: metav1.ObjectMeta{Name: node},
-			Spec:       v1alpha1.DirectorSpec{DirectorPoolName: "default"},
-			Status:     v1alpha1.DirectorStatus{ConnectionTableSize: 4096},
+			Name:   node,
+			Spec:   v1alpha1.DirectorSpec{DirectorPoolName: "default"},
+			Status: v1alpha1.DirectorStatus{ConnectionTableSize: 4096},
 		})
 		s.Tables = append(s.Tables, ConnectionTable{Node: node, Entries: 1000, Buckets: 4096})
 	}

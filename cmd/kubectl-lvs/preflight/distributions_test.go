@@ -6,7 +6,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
@@ -15,7 +14,7 @@ import (
 func threeNodes(label string, labeled string) *Facts {
 	f := &Facts{Version: "v1.34.0", Operator: "lvs"}
 	for _, name := range []string{"a", "b", "c"} {
-		node := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		node := corev1.Node{Name: name}
 		node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 		if strings.Contains(labeled, name) {
 			node.Labels = map[string]string{label: "x"}
@@ -29,7 +28,7 @@ func threeNodes(label string, labeled string) *Facts {
 func installOn(f *Facts, nodes string) {
 	for name := range strings.SplitSeq(nodes, "") {
 		f.Pools.Items = make([]v1alpha1.DirectorPool, 1)
-		f.Directors = append(f.Directors, v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: name}})
+		f.Directors = append(f.Directors, v1alpha1.Director{Name: name})
 	}
 }
 
@@ -91,6 +90,6 @@ func TestTalosModules(t *testing.T) {
 func TestOpenShift(t *testing.T) {
 	wantWarning(t, "its nodes", threeNodes("node.openshift.io/os_id", "abc"), "add-scc-to-group privileged system:serviceaccounts:lvs")
 	f := threeNodes("", "")
-	f.DaemonSets.Value.Items = []appsv1.DaemonSet{{ObjectMeta: metav1.ObjectMeta{Name: "ovnkube-node"}}}
+	f.DaemonSets.Value.Items = []appsv1.DaemonSet{{Name: "ovnkube-node"}}
 	wantWarning(t, "its network plugin", f, "before IPVS")
 }

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
@@ -21,7 +20,7 @@ func withDrainDelay() *Facts {
 		pods.Items[i].Spec.Containers = []corev1.Container{{Env: []corev1.EnvVar{{Name: "DRAIN_DELAY", Value: "10m"}}}}
 		pods.Items = append(pods.Items, *delay)
 		f.Directors = append(f.Directors, v1alpha1.Director{
-			ObjectMeta: metav1.ObjectMeta{Name: delay.Spec.NodeName}, Spec: v1alpha1.DirectorSpec{DirectorPoolName: "default"},
+			Name: delay.Spec.NodeName, Spec: v1alpha1.DirectorSpec{DirectorPoolName: "default"},
 		})
 	}
 	return f

@@ -14,7 +14,7 @@ import (
 )
 
 func TestWarningsAboutPortsAndDeadDirectors(t *testing.T) {
-	vs := v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"}}
+	vs := v1alpha1.VirtualServer{Namespace: "shop", Name: "web"}
 	vs.Spec.Addresses, vs.Spec.Ports = []v1alpha1.IPAddress{"192.0.2.1"}, []v1alpha1.Port{{Port: 80}, {Port: 443}}
 	vs.Status.Addresses = []v1alpha1.AddressStatus{{Address: "192.0.2.1", Director: "a"}}
 	for _, kind := range []string{v1alpha1.ConditionAccepted, v1alpha1.ConditionProgrammed, v1alpha1.ConditionReady} {
@@ -47,7 +47,7 @@ func TestWarningsAboutPortsAndDeadDirectors(t *testing.T) {
 	} {
 		state := &cluster.State{VirtualServers: []v1alpha1.VirtualServer{vs}, UnreadyNodes: map[string]bool{tc.dead: true}}
 		for _, node := range []string{"a", "b"} {
-			state.Directors = append(state.Directors, v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: node}, Spec: v1alpha1.DirectorSpec{DirectorPoolName: "default"}})
+			state.Directors = append(state.Directors, v1alpha1.Director{Name: node, Spec: v1alpha1.DirectorSpec{DirectorPoolName: "default"}})
 		}
 		var got []string
 		for _, result := range (&Facts{Overview: *overview.Build(state, tc.ports, nil, time.Time{})}).health() {

@@ -13,7 +13,7 @@ import (
 func TestServiceOutsideTheRanges(t *testing.T) {
 	for reason, want := range map[string]bool{v1alpha1.ReasonAddressOutsideRange: true, v1alpha1.ReasonAnnounced: false} {
 		f := healthyInstallation()
-		service := corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "dns"}}
+		service := corev1.Service{Namespace: "shop", Name: "dns"}
 		service.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionAddressReady, Status: metav1.ConditionTrue, Reason: reason}}
 		f.Services.Value.Items = []corev1.Service{service}
 		warned := false

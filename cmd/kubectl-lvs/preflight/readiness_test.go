@@ -57,9 +57,9 @@ func healthyInstallation() *Facts {
 	addPod("manager", "a")
 	for _, name := range []string{"a", "b"} {
 		status := corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}
-		f.Nodes.Value.Items = append(f.Nodes.Value.Items, corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: status})
+		f.Nodes.Value.Items = append(f.Nodes.Value.Items, corev1.Node{Name: name, Status: status})
 	}
-	f.Pools.Items = []v1alpha1.DirectorPool{{ObjectMeta: metav1.ObjectMeta{Name: "default"}}}
+	f.Pools.Items = []v1alpha1.DirectorPool{{Name: "default"}}
 	return f
 }
 

@@ -6,19 +6,18 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 func TestNodeThatHoldsUpARollout(t *testing.T) {
 	// terminatingOn adds a pod on a node that no DaemonSet selects, so all desired pods stay ready.
 	terminatingOn := func(status corev1.ConditionStatus, component string) func(*Facts) {
 		return func(f *Facts) {
-			node := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "c"}}
+			node := corev1.Node{Name: "c"}
 			node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: status}}
 			f.Nodes.Value.Items = append(f.Nodes.Value.Items, node)
 			f.Components.Pods.Value.Items = append(f.Components.Pods.Value.Items, corev1.Pod{
-				ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{componentLabel: component}, DeletionTimestamp: new(ago(1))},
-				Spec:       corev1.PodSpec{NodeName: "c"},
+				Labels: map[string]string{componentLabel: component}, DeletionTimestamp: new(ago(1)),
+				Spec: corev1.PodSpec{NodeName: "c"},
 			})
 		}
 	}

@@ -56,7 +56,7 @@ func (c *nodeCleaner) run(ctx context.Context) error {
 	c.log.Info("Cleaning up the node, because the DaemonSet no longer selects it")
 	// Directors send to this node for as long as its status lists pods. The status is therefore cleared first, and
 	// the rules stay until the directors have had time to see that.
-	node := &v1alpha1.RealServerNode{ObjectMeta: metav1.ObjectMeta{Name: c.node}}
+	node := &v1alpha1.RealServerNode{Name: c.node}
 	const cleared = `{"status":{"virtualServers":null,"handedOnPods":null,"pods":null,"egress":null}}`
 	clearStatus := client.RawPatch(types.MergePatchType, []byte(cleared))
 	if err := c.api.Status().Patch(ctx, node, clearStatus); client.IgnoreNotFound(err) != nil {

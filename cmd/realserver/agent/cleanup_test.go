@@ -46,16 +46,16 @@ func TestNodeIsCleanedUpOnlyWhenDeselected(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			owner := metav1.OwnerReference{APIVersion: "apps/v1", Kind: "DaemonSet", Name: "agents", UID: "u", Controller: new(true)}
-			set := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: "lvs", Name: tc.set}}
+			set := &appsv1.DaemonSet{Namespace: "lvs", Name: tc.set}
 			set.Spec.Template.Spec.NodeSelector = tc.selector
-			node := &v1alpha1.RealServerNode{ObjectMeta: metav1.ObjectMeta{Name: "web-1"}}
+			node := &v1alpha1.RealServerNode{Name: "web-1"}
 			node.Status.VirtualServers, node.Status.HandedOnPods = []string{"shop/web"}, []string{"uid"}
-			vs := &v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Namespace: "lvs", Name: v1alpha1.ControlPlaneName}}
+			vs := &v1alpha1.VirtualServer{Namespace: "lvs", Name: v1alpha1.ControlPlaneName}
 			vs.Spec.HealthChecks = []v1alpha1.HealthCheck{{Type: v1alpha1.HealthCheckAPIServer}}
 			vs.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionAccepted, Status: metav1.ConditionTrue}}
 			api := fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(node).WithObjects(
-				&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "lvs", Name: "agent-x", OwnerReferences: []metav1.OwnerReference{owner}}},
-				&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "web-1", Labels: map[string]string{"os": "linux", tc.role: ""}}}, set, node, vs,
+				&corev1.Pod{Namespace: "lvs", Name: "agent-x", OwnerReferences: []metav1.OwnerReference{owner}},
+				&corev1.Node{Name: "web-1", Labels: map[string]string{"os": "linux", tc.role: ""}}, set, node, vs,
 			).Build()
 			restored := false
 			cleaner := &nodeCleaner{
@@ -83,12 +83,12 @@ func TestNodeIsCleanedUpOnlyWhenDeselected(t *testing.T) {
 
 func TestNodeIsNotRestoredIfStatusCannotBeCleared(t *testing.T) {
 	owner := metav1.OwnerReference{APIVersion: "apps/v1", Kind: "DaemonSet", Name: "agents", UID: "u", Controller: new(true)}
-	set := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: "lvs", Name: "agents"}}
+	set := &appsv1.DaemonSet{Namespace: "lvs", Name: "agents"}
 	set.Spec.Template.Spec.NodeSelector = map[string]string{"pool": "web"}
 	refusal := errors.New("refused")
 	api := fake.NewClientBuilder().WithScheme(clientgoscheme.Scheme).WithObjects(
-		&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "lvs", Name: "agent-x", OwnerReferences: []metav1.OwnerReference{owner}}},
-		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "web-1"}}, set,
+		&corev1.Pod{Namespace: "lvs", Name: "agent-x", OwnerReferences: []metav1.OwnerReference{owner}},
+		&corev1.Node{Name: "web-1"}, set,
 	).WithInterceptorFuncs(interceptor.Funcs{
 		SubResourcePatch: func(context.Context, client.Client, string, client.Object, client.Patch, ...client.SubResourcePatchOption) error {
 			return refusal

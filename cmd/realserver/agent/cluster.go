@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
@@ -65,7 +64,7 @@ func (c *cluster) setup(mgr manager.Manager) error {
 		},
 	}
 	c.ejector.events.Store(&reconciler.Events)
-	own := &v1alpha1.RealServerNode{ObjectMeta: metav1.ObjectMeta{Name: c.options.node}}
+	own := &v1alpha1.RealServerNode{Name: c.options.node}
 	if err := mgr.Add(c.repairs.Events(mgr.GetClient(), reconciler.Events, own)); err != nil {
 		return err
 	}

@@ -125,7 +125,7 @@ func (d *Declaration) record(ctx context.Context, service *corev1.Service) error
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
 		"resourceVersion": service.ResourceVersion, "annotations": map[string]any{v1alpha1.AnnotationLastGoodBalancing: value},
 	}})
-	changed := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: service.Namespace, Name: service.Name}}
+	changed := &corev1.Service{Namespace: service.Namespace, Name: service.Name}
 	if err == nil {
 		err = d.tracker.Client.Patch(ctx, changed, client.RawPatch(types.MergePatchType, patch))
 	}

@@ -16,16 +16,16 @@ import (
 // more.
 func Cluster(more ...client.Object) []client.Object {
 	return append([]client.Object{
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}},
+		&corev1.Namespace{Name: "shop"},
 		&v1alpha1.DirectorPool{
-			ObjectMeta: metav1.ObjectMeta{Name: "default"},
+			Name: "default",
 			Spec: v1alpha1.DirectorPoolSpec{Allow: []v1alpha1.AllowRule{{
 				Addresses: []v1alpha1.AddressRange{"192.168.11.0/24"}, RealServers: []v1alpha1.AddressRange{"192.168.11.0/24"},
 			}}},
 		},
 		&corev1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: "web-3"},
-			Status:     corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.168.11.3"}}},
+			Name:   "web-3",
+			Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.168.11.3"}}},
 		},
 	}, more...)
 }
@@ -33,7 +33,7 @@ func Cluster(more ...client.Object) []client.Object {
 // Server returns a VirtualServer in the namespace shop with one real server.
 func Server(name string, vips ...v1alpha1.IPAddress) *v1alpha1.VirtualServer {
 	return &v1alpha1.VirtualServer{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID(name)},
+		Namespace: "shop", Name: name, UID: types.UID(name),
 		Spec: v1alpha1.VirtualServerSpec{
 			DirectorPoolName: "default", Addresses: vips, Scheduler: "wrr",
 			Ports:       []v1alpha1.Port{{Port: 80, Protocol: "TCP"}},
@@ -61,11 +61,9 @@ func WithService(name, service string, vips ...v1alpha1.IPAddress) *v1alpha1.Vir
 // Pod returns a running, ready pod with the label app.
 func Pod(name, app, node, ip string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "shop", Name: name, UID: types.UID("uid-" + name), Labels: map[string]string{"app": app},
-			Annotations: map[string]string{v1alpha1.AnnotationWeight: "5", "elsewhere.example/checksum": "0123"},
-		},
-		Spec: corev1.PodSpec{NodeName: node, Containers: []corev1.Container{{Name: "web", Image: "web"}}},
+		Namespace: "shop", Name: name, UID: types.UID("uid-" + name), Labels: map[string]string{"app": app},
+		Annotations: map[string]string{v1alpha1.AnnotationWeight: "5", "elsewhere.example/checksum": "0123"},
+		Spec:        corev1.PodSpec{NodeName: node, Containers: []corev1.Container{{Name: "web", Image: "web"}}},
 		Status: corev1.PodStatus{
 			Phase: corev1.PodRunning, PodIP: ip, PodIPs: []corev1.PodIP{{IP: ip}},
 			Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionTrue}, {Type: corev1.PodReady, Status: corev1.ConditionTrue}},
@@ -76,9 +74,7 @@ func Pod(name, app, node, ip string) *corev1.Pod {
 // Slice returns an EndpointSlice of a Service.
 func Slice(name, service string, endpoints ...discoveryv1.Endpoint) *discoveryv1.EndpointSlice {
 	return &discoveryv1.EndpointSlice{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "shop", Name: name, Labels: map[string]string{discoveryv1.LabelServiceName: service, "endpointslice.kubernetes.io/managed-by": "me"},
-		},
+		Namespace: "shop", Name: name, Labels: map[string]string{discoveryv1.LabelServiceName: service, "endpointslice.kubernetes.io/managed-by": "me"},
 		AddressType: discoveryv1.AddressTypeIPv4,
 		Ports:       []discoveryv1.EndpointPort{{Name: new("http"), Port: new(int32(80))}},
 		Endpoints:   endpoints,
@@ -96,7 +92,7 @@ func EndpointOf(pod *corev1.Pod) discoveryv1.Endpoint {
 // Agent returns the RealServerNode of a node.
 func Agent(node string, pods ...v1alpha1.PreparedPod) *v1alpha1.RealServerNode {
 	return &v1alpha1.RealServerNode{
-		ObjectMeta: metav1.ObjectMeta{Name: node}, Spec: v1alpha1.RealServerNodeSpec{NodeName: node},
+		Name: node, Spec: v1alpha1.RealServerNodeSpec{NodeName: node},
 		Status: v1alpha1.RealServerNodeStatus{Pods: pods, Conditions: []metav1.Condition{{Type: "Ready"}}},
 	}
 }
@@ -109,7 +105,7 @@ func PreparedWith(pod *corev1.Pod, vips ...string) v1alpha1.PreparedPod {
 // Director returns a Director whose Ready condition has the given status, or is absent if that is
 // empty.
 func Director(name, pool, address, address6 string, ready metav1.ConditionStatus) *v1alpha1.Director {
-	d := &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.DirectorSpec{DirectorPoolName: pool}}
+	d := &v1alpha1.Director{Name: name, Spec: v1alpha1.DirectorSpec{DirectorPoolName: pool}}
 	d.Status.Address, d.Status.IPv6Address = address, address6
 	if ready != "" {
 		d.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionReady, Status: ready, Reason: "KernelError"}}

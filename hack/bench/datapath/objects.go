@@ -51,7 +51,7 @@ const natPool = "nat"
 
 func createNATPool(ctx context.Context, api objects.Client) error {
 	labels := map[string]string{"pool": natPool}
-	pool := &v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: natPool}, Spec: v1alpha1.DirectorPoolSpec{
+	pool := &v1alpha1.DirectorPool{Name: natPool, Spec: v1alpha1.DirectorPoolSpec{
 		NodeSelector: metav1.LabelSelector{MatchLabels: labels}, Interface: &v1alpha1.Interface{Name: "eth0"},
 		Gateways: []v1alpha1.Gateway{{Address: "10.70.0.1"}, {Address: "fd00:70::1"}}, ConnectionSync: v1alpha1.ConnectionSync{Port: 9000},
 		Allow: []v1alpha1.AllowRule{{Addresses: []v1alpha1.AddressRange{plan.VIPs4, plan.VIPs6}, RealServers: []v1alpha1.AddressRange{"10.70.0.0/24", "fd00:70::/64"}}},

@@ -33,7 +33,7 @@ func Retry(ctx context.Context, request func(context.Context) error) error {
 // VirtualServer returns an object for TCP port 80 with the scheduler wrr and no health check.
 func VirtualServer(name string, vip netip.Addr, servers []netip.Addr) *v1alpha1.VirtualServer {
 	vs := &v1alpha1.VirtualServer{
-		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: name},
+		Namespace: metav1.NamespaceDefault, Name: name,
 		Spec: v1alpha1.VirtualServerSpec{
 			Addresses: []v1alpha1.IPAddress{v1alpha1.IPAddress(vip.String())},
 			Ports:     []v1alpha1.Port{{Name: "http", Port: 80, Protocol: v1alpha1.ProtocolTCP}},

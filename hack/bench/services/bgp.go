@@ -10,7 +10,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -80,7 +79,7 @@ func (b *bench) bgpEvents(lb balancer) []event {
 	exclude := func(value string, remaining int) func(context.Context) error {
 		return func(ctx context.Context) error {
 			patch := fmt.Appendf(nil, `{"metadata":{"labels":{%q:%s}}}`, corev1.LabelNodeExcludeBalancers, value)
-			node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: failingNode}}
+			node := &corev1.Node{Name: failingNode}
 			return errors.Join(b.api.Patch(ctx, node, client.RawPatch(types.MergePatchType, patch)), b.awaitNextHops(ctx, remaining))
 		}
 	}

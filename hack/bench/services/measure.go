@@ -12,7 +12,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -104,7 +103,7 @@ func (b *bench) deployPods(ctx context.Context) error {
 // createService creates a Service, and returns the time until it has an address and responds.
 func (b *bench) createService(ctx context.Context, number int) (time.Duration, error) {
 	began := time.Now()
-	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprintf("web-%d", number)}, Spec: corev1.ServiceSpec{
+	service := &corev1.Service{Namespace: "default", Name: fmt.Sprintf("web-%d", number), Spec: corev1.ServiceSpec{
 		Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"tier": "web"},
 		Ports: []corev1.ServicePort{{Name: "http", Port: 80, TargetPort: intstr.FromInt32(80)}},
 	}}
@@ -128,7 +127,7 @@ func (b *bench) createService(ctx context.Context, number int) (time.Duration, e
 
 func (b *bench) deleteServices(ctx context.Context) error {
 	for number := range serviceCount {
-		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprintf("web-%d", number)}}
+		service := &corev1.Service{Namespace: "default", Name: fmt.Sprintf("web-%d", number)}
 		if err := b.api.Delete(ctx, service); client.IgnoreNotFound(err) != nil {
 			return fmt.Errorf("deleting a Service: %w", err)
 		}

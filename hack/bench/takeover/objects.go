@@ -23,7 +23,7 @@ import (
 func virtualServer(variant string) *v1alpha1.VirtualServer {
 	scheduler, flag, _ := strings.Cut(variant, "-")
 	vs := &v1alpha1.VirtualServer{
-		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: "web"},
+		Namespace: metav1.NamespaceDefault, Name: "web",
 		Spec: v1alpha1.VirtualServerSpec{
 			Addresses:        []v1alpha1.IPAddress{plan.VIP},
 			Ports:            []v1alpha1.Port{{Name: "http", Port: 80, Protocol: "TCP"}},

@@ -61,7 +61,7 @@ func farmDeployment() *appsv1.Deployment { return deploy.Farm(farm, farmNode, fa
 
 func farmServer() *v1alpha1.VirtualServer {
 	return &v1alpha1.VirtualServer{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: farm},
+		Namespace: "default", Name: farm,
 		Spec: v1alpha1.VirtualServerSpec{
 			Addresses:    []v1alpha1.IPAddress{farmVIP},
 			Ports:        []v1alpha1.Port{{Name: "http", Port: 80, Protocol: v1alpha1.ProtocolTCP}},

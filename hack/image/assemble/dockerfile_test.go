@@ -44,7 +44,7 @@ func stages(t *testing.T) []stage {
 func instructions(text string) []instruction {
 	var found []instruction
 	continued := ""
-	for _, line := range strings.Split(text, "\n") {
+	for line := range strings.SplitSeq(text, "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue

@@ -31,7 +31,7 @@ type Client struct{ client.WithWatch }
 // Pool returns the default DirectorPool. It allows VIPs from 192.168.11.200 and fd00:11::200.
 func Pool() *v1alpha1.DirectorPool {
 	return &v1alpha1.DirectorPool{
-		ObjectMeta: metav1.ObjectMeta{Name: "default"},
+		Name: "default",
 		Spec: v1alpha1.DirectorPoolSpec{
 			NodeSelector: metav1.LabelSelector{MatchLabels: map[string]string{DirectorLabel: "true"}},
 			Allow: []v1alpha1.AllowRule{{
@@ -45,7 +45,7 @@ func Pool() *v1alpha1.DirectorPool {
 // AddNode creates a Ready Node. Its DNS name leads the API server to the rig's kubelet endpoints.
 func (c Client) AddNode(ctx context.Context, host network.Host, labels map[string]string) error {
 	node := &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: host.Name, Labels: labels},
+		Name: host.Name, Labels: labels,
 		Status: corev1.NodeStatus{
 			Addresses: []corev1.NodeAddress{
 				{Type: corev1.NodeInternalIP, Address: host.InternalIP()},
@@ -62,7 +62,7 @@ func (c Client) AddNode(ctx context.Context, host network.Host, labels map[strin
 
 // SetNodeReady sets the status of a Node's Ready condition.
 func (c Client) SetNodeReady(ctx context.Context, name string, status corev1.ConditionStatus) error {
-	return c.setReady(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}, status)
+	return c.setReady(ctx, &corev1.Node{Name: name}, status)
 }
 
 // SetPodReady sets the status of a Pod's Ready condition.
@@ -89,9 +89,9 @@ func OperatorPod(component string, host network.Host) *corev1.Pod {
 // Pod returns a running pod on a node. It is not Ready until SetPodReady says so.
 func Pod(namespace, name string, host network.Host, ip string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
-		Spec:       corev1.PodSpec{NodeName: host.Name, Containers: []corev1.Container{{Name: "main", Image: "none"}}},
-		Status:     corev1.PodStatus{Phase: corev1.PodRunning, HostIP: host.InternalIP(), PodIP: ip},
+		Namespace: namespace, Name: name,
+		Spec:   corev1.PodSpec{NodeName: host.Name, Containers: []corev1.Container{{Name: "main", Image: "none"}}},
+		Status: corev1.PodStatus{Phase: corev1.PodRunning, HostIP: host.InternalIP(), PodIP: ip},
 	}
 }
 

@@ -28,7 +28,7 @@ func Web(name, vip string, changes ...func(*v1alpha1.VirtualServerSpec)) *v1alph
 	}
 	oneSecond := metav1.Duration{Duration: time.Second}
 	vs := &v1alpha1.VirtualServer{
-		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: name},
+		Namespace: metav1.NamespaceDefault, Name: name,
 		Spec: v1alpha1.VirtualServerSpec{
 			Addresses:   []v1alpha1.IPAddress{v1alpha1.IPAddress(vip)},
 			Ports:       []v1alpha1.Port{{Name: "http", Port: 80, Protocol: v1alpha1.ProtocolTCP}},

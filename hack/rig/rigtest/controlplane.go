@@ -13,7 +13,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/yaml"
 
 	"github.com/lvs-operator/lvs-operator/hack/lab/cache"
@@ -66,7 +65,7 @@ func (r *Rig) StopEtcd(t *testing.T) (start func()) {
 	start = sync.OnceFunc(func() {
 		Must(t, control(context.Background(), "/etcd/start"))
 		Eventually(t, 2*time.Minute, func() error {
-			return r.API.Update(context.Background(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "default"}})
+			return r.API.Update(context.Background(), &corev1.Namespace{Name: "default"})
 		})
 	})
 	t.Cleanup(start)

@@ -150,7 +150,7 @@ func (n *Node) Cut(t *testing.T, partitions ...network.Partition) (heal func()) 
 // Patch applies a JSON merge patch to the Node object. Cleanups may call it.
 func (n *Node) Patch(t *testing.T, patch string) {
 	t.Helper()
-	mergePatch(t, n.api, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: n.Name}}, patch)
+	mergePatch(t, n.api, &corev1.Node{Name: n.Name}, patch)
 }
 
 // Cordon sets spec.unschedulable.

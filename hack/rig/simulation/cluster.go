@@ -123,7 +123,7 @@ func (c *Cluster) Grow(ctx context.Context, size int) error {
 		return fmt.Errorf("creating the template of pods: %w", err)
 	}
 	for n := before / nodesPerNamespace; n < size/nodesPerNamespace; n++ {
-		if err := c.API.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("team-", n)}}); err != nil {
+		if err := c.API.Create(ctx, &corev1.Namespace{Name: fmt.Sprint("team-", n)}); err != nil {
 			return err
 		}
 	}
@@ -195,6 +195,6 @@ func (c *Cluster) Heartbeats(ctx context.Context) {
 	for n := 1; waiting.For(ctx, heartbeatInterval/time.Duration(len(c.nodes))) == nil; n++ {
 		patch := client.RawPatch(types.StrategicMergePatchType, fmt.Appendf(nil, status, time.Now().Format(time.RFC3339)))
 		// The API server may be restarting.
-		_ = c.API.Status().Patch(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: NodeName(n % len(c.nodes))}}, patch)
+		_ = c.API.Status().Patch(ctx, &corev1.Node{Name: NodeName(n % len(c.nodes))}, patch)
 	}
 }

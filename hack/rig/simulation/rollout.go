@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -63,7 +62,7 @@ func (c *Cluster) delete(ctx context.Context, p *pod) error {
 	isPod := func(other *pod) bool { return other == p }
 	p.node.pods = slices.DeleteFunc(p.node.pods, isPod)
 	p.app.slices[0] = slices.DeleteFunc(p.app.slices[0], isPod)
-	return c.API.Delete(ctx, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: p.app.Namespace, Name: p.name}}, client.GracePeriodSeconds(0))
+	return c.API.Delete(ctx, &corev1.Pod{Namespace: p.app.Namespace, Name: p.name}, client.GracePeriodSeconds(0))
 }
 
 // CheckStatus returns an error unless the status of the app's VirtualServer shows its current pods in service.

@@ -63,7 +63,7 @@ func TestGossipCompletesTheMACAddresses(t *testing.T) {
 }
 
 func TestElectorateTrustsOnlyDirectGossip(t *testing.T) {
-	candidate := gossip.State{Candidacy: liveness.Candidacy{Candidate: true}}
+	candidate := gossip.State{Candidate: true}
 	set := Set{List: []Peer{{Node: "direct"}, {Node: "relayed"}, {Node: "silent"}}}
 	set.Gossip.Members = []gossip.Member{
 		{Node: "direct", Liveness: alive, State: candidate}, {Node: "relayed", Liveness: alive, Relayed: true, State: candidate},
@@ -74,7 +74,7 @@ func TestElectorateTrustsOnlyDirectGossip(t *testing.T) {
 }
 
 func TestElectorateIncludesARunningPeerThatDefersToALoneDirector(t *testing.T) {
-	director := &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: "running"}}
+	director := &v1alpha1.Director{Name: "running"}
 	director.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionCandidate, Reason: v1alpha1.ReasonPeerKernelAnswers}}
 	set := Set{List: []Peer{FromDirector(director), {Node: "silent", Deferring: true}, {Node: "starting"}}}
 	set.Gossip.Members = []gossip.Member{{Node: "running", Liveness: alive}, {Node: "starting", Liveness: alive}}

@@ -184,8 +184,7 @@ func (l *Links) Delete(name string) error {
 // ByName returns a link, or an error that wraps ErrNoLink.
 func (l *Links) ByName(name string) (netlink.Link, error) {
 	link, err := l.ns.Route.LinkByName(name)
-	var notFound netlink.LinkNotFoundError
-	if errors.As(err, &notFound) {
+	if _, ok := errors.AsType[netlink.LinkNotFoundError](err); ok {
 		return nil, fmt.Errorf("%w: %s", ErrNoLink, name)
 	}
 	if err != nil {

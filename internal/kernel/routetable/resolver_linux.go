@@ -94,8 +94,7 @@ func lookUp(ns *netns.Namespace, addr netip.Addr) (Reach, error) {
 		return Reach{}, nil // multicast, broadcast, or an unreachable IPv6 route
 	}
 	link, err := ns.Lookups.LinkByIndex(route.LinkIndex)
-	var notFound netlink.LinkNotFoundError
-	if errors.As(err, &notFound) {
+	if _, ok := errors.AsType[netlink.LinkNotFoundError](err); ok {
 		return Reach{}, nil
 	}
 	if err != nil {

@@ -21,7 +21,7 @@ type Server struct{ v1alpha1.VirtualServer }
 // servers.
 func Pool() *v1alpha1.DirectorPool {
 	return &v1alpha1.DirectorPool{
-		ObjectMeta: metav1.ObjectMeta{Name: "default"},
+		Name: "default",
 		Spec: v1alpha1.DirectorPoolSpec{
 			Allow: []v1alpha1.AllowRule{{
 				Addresses:   []v1alpha1.AddressRange{"192.168.11.200-192.168.11.220", "192.168.11.1-192.168.11.3", "fd00:11::200/120"},
@@ -36,10 +36,8 @@ func Pool() *v1alpha1.DirectorPool {
 func NewServer(namespace, name string, age int) *Server {
 	weight := int32(2)
 	return &Server{v1alpha1.VirtualServer{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: name,
-			CreationTimestamp: metav1.NewTime(Birth.Add(time.Duration(age) * time.Second)),
-		},
+		Namespace: namespace, Name: name,
+		CreationTimestamp: metav1.NewTime(Birth.Add(time.Duration(age) * time.Second)),
 		Spec: v1alpha1.VirtualServerSpec{
 			Addresses:   []v1alpha1.IPAddress{"192.168.11.200"},
 			Ports:       []v1alpha1.Port{{Port: 80}},

@@ -33,13 +33,13 @@ func (s *server) page(options metav1.ListOptions) *corev1.PodList {
 	defer s.mu.Unlock()
 	first, _ := strconv.Atoi(options.Continue)
 	end := podCount
-	page := &corev1.PodList{ListMeta: metav1.ListMeta{ResourceVersion: "7"}}
+	page := &corev1.PodList{ResourceVersion: "7"}
 	if limit := int(options.Limit); limit > 0 && options.ResourceVersion == "" && first+limit < podCount {
 		end = first + limit
 		page.Continue = strconv.Itoa(end)
 	}
 	for n := first; n < end; n++ {
-		page.Items = append(page.Items, corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: strconv.Itoa(n)}, Spec: corev1.PodSpec{Hostname: "large"}})
+		page.Items = append(page.Items, corev1.Pod{Name: strconv.Itoa(n), Spec: corev1.PodSpec{Hostname: "large"}})
 	}
 	if options.Limit == 1 {
 		return page // The informer only tests the API server, and discards the pod.

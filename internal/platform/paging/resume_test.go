@@ -51,7 +51,7 @@ func (s *failingServer) respond(isList bool) (*corev1.Pod, error) {
 		}
 		return nil, s.failure
 	}
-	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: version, ResourceVersion: version}}, nil
+	return &corev1.Pod{Name: version, ResourceVersion: version}, nil
 }
 
 func (s *failingServer) list(context.Context, metav1.ListOptions) (runtime.Object, error) {
@@ -59,7 +59,7 @@ func (s *failingServer) list(context.Context, metav1.ListOptions) (runtime.Objec
 	if err != nil {
 		return nil, err
 	}
-	return &corev1.PodList{ListMeta: metav1.ListMeta{ResourceVersion: pod.ResourceVersion}, Items: []corev1.Pod{*pod}}, nil
+	return &corev1.PodList{ResourceVersion: pod.ResourceVersion, Items: []corev1.Pod{*pod}}, nil
 }
 
 func (s *failingServer) watch(_ context.Context, options metav1.ListOptions) (watch.Interface, error) {
@@ -142,7 +142,7 @@ func TestOnlyAResumedWatchIsChecked(t *testing.T) {
 		"refused":      {failure: apierrors.NewResourceExpired("")},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := &failingServer{incident: incident{failure: tc.failure, version: "100"}, start: time.Now()}
+			s := &failingServer{failure: tc.failure, version: "100", start: time.Now()}
 			if tc.failure != nil {
 				s.duration = time.Hour
 			}

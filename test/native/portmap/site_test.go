@@ -119,12 +119,12 @@ func (s *site) startKubeProxy(t *testing.T, mode v1alpha1.KubeProxyMode) {
 func (s *site) expose(t *testing.T, pod *corev1.Pod) {
 	t.Helper()
 	s.service = &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name},
-		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Selector: pod.Labels, Ports: []corev1.ServicePort{{Port: 80}}},
+		Namespace: pod.Namespace, Name: pod.Name,
+		Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Selector: pod.Labels, Ports: []corev1.ServicePort{{Port: 80}}},
 	}
 	s.Create(t, s.service)
 	s.Create(t, &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name, Labels: map[string]string{discoveryv1.LabelServiceName: pod.Name}},
+		Namespace: pod.Namespace, Name: pod.Name, Labels: map[string]string{discoveryv1.LabelServiceName: pod.Name},
 		AddressType: discoveryv1.AddressTypeIPv4,
 		Ports:       []discoveryv1.EndpointPort{{Port: new(int32(80))}},
 		Endpoints: []discoveryv1.Endpoint{{

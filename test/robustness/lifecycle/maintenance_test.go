@@ -71,7 +71,7 @@ func (s *site) rebootDirectors() {
 // giveDaemonSet makes a DaemonSet the controller of the operator's pods, which kubectl drain would otherwise refuse.
 func (s *site) giveDaemonSet() {
 	ctx, labels := s.t.Context(), map[string]string{"app.kubernetes.io/name": "lvs-operator"}
-	owner := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: objects.Namespace, Name: fmt.Sprint("operator-", s.next())}}
+	owner := &appsv1.DaemonSet{Namespace: objects.Namespace, Name: fmt.Sprint("operator-", s.next())}
 	owner.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
 	owner.Spec.Template.Labels = labels
 	owner.Spec.Template.Spec.Containers = []corev1.Container{{Name: "main", Image: "none"}}

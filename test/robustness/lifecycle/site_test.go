@@ -209,7 +209,7 @@ func (v *service) object() *corev1.Service {
 		affinity = corev1.ServiceAffinityClientIP
 	}
 	return &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: v.name},
+		Namespace: metav1.NamespaceDefault, Name: v.name,
 		Spec: corev1.ServiceSpec{
 			Type:            corev1.ServiceTypeLoadBalancer,
 			IPFamilyPolicy:  new(corev1.IPFamilyPolicyRequireDualStack),

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
 )
@@ -204,9 +202,9 @@ func (b *builder) merge(copies []Service) *v1alpha1.VirtualServer {
 
 func (o Options) object(vip netip.Addr, suffix string, spec v1alpha1.VirtualServerSpec) *v1alpha1.VirtualServer {
 	return &v1alpha1.VirtualServer{
-		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: "VirtualServer"},
-		ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: "vip-" + hyphens.Replace(vip.String()) + "-" + strings.ToLower(suffix)},
-		Spec:       spec,
+		APIVersion: v1alpha1.GroupVersion.String(), Kind: "VirtualServer",
+		Namespace: o.Namespace, Name: "vip-" + hyphens.Replace(vip.String()) + "-" + strings.ToLower(suffix),
+		Spec: spec,
 	}
 }
 

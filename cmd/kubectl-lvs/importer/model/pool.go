@@ -67,8 +67,8 @@ func (b *builder) pool(configs []*Config, servers []v1alpha1.VirtualServer, char
 			MaxRules, MaxRuleAddresses, maxPriorities)
 	}
 	return &v1alpha1.DirectorPool{
-		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: "DirectorPool"},
-		ObjectMeta: metav1.ObjectMeta{Name: b.Pool}, Spec: spec,
+		APIVersion: v1alpha1.GroupVersion.String(), Kind: "DirectorPool",
+		Name: b.Pool, Spec: spec,
 	}, nil
 }
 
