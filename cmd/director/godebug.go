@@ -3,4 +3,9 @@
 //
 //go:debug x509negativeserial=1
 
+// Go prefers P-384 to X25519, and ignores the order of CurvePreferences. That would more than double
+// the CPU time of a TLS health check, here and on the real server.
+//
+//go:debug tlsdemote256ecc=0
+
 package main
