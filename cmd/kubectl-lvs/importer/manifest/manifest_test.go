@@ -1,0 +1,29 @@
+package manifest
+
+import (
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+)
+
+func TestAWrongTypeIsReportedWithTheNamesOfTheFile(t *testing.T) {
+	type allocation struct{ Priority int }
+	type selector struct{ MatchLabels map[string]string }
+	for _, tc := range []struct {
+		text string
+		into any
+		want string
+	}{
+		{"[100]", new([]string), "the value has the type number instead of string"},
+		{"{priority: high}", new(allocation), "priority has the type string instead of int"},
+		{"[{matchLabels: {example.org/Rack: 1}}]", new([]selector), "matchLabels.example.org/Rack has the type number instead of string"},
+	} {
+		var node yaml.Node
+		if err := yaml.Unmarshal([]byte(tc.text), &node); err != nil {
+			t.Fatal(err)
+		}
+		if err := decodeStrictly(node.Content[0], tc.into); err == nil || err.Error() != tc.want {
+			t.Errorf("%s: got the error %v, want %q", tc.text, err, tc.want)
+		}
+	}
+}
