@@ -62,6 +62,8 @@ type Result struct {
 	Err error
 	// Late is set if the response arrived after the timeout, and MaxStall excused that.
 	Late bool
+	// Stalled is false only if WatchForStalls has ruled out overload.
+	Stalled bool
 }
 
 // Recorder runs requests and keeps their results. It is safe for concurrent use.
@@ -130,7 +132,7 @@ func (r *Recorder) request(ctx context.Context) {
 	}
 	result.Took = time.Since(start)
 	result.Late = result.Err == nil && r.options.MaxStall > 0 && start.Add(result.Took).After(deadline)
-	if !stalled() && result.Late {
+	if result.Stalled = stalled(); result.Late && !result.Stalled {
 		result = Result{Start: start, Took: result.Took, Err: context.DeadlineExceeded}
 	}
 	record(result)

@@ -1,7 +1,10 @@
 package load
 
 import (
+	"cmp"
+	"fmt"
 	"net"
+	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -24,9 +27,28 @@ func retransmitted(conn net.Conn) bool {
 	return found
 }
 
-// WatchTimers is the WatchForStalls of a client that runs on the servers' CPUs. Its result reports
-// whether the timers of this process were late for at least a tenth of the time.
-func WatchTimers() (stalled func() bool) {
+// WatchCPUs is the WatchForStalls of a client that runs on the servers' CPUs.
+func WatchCPUs() (stalled func() bool) { return watchCPUs(idleTime) }
+
+// watchCPUs needs two signs. A guest that the host does not run appears idle, but its timers are late.
+// A guest whose programs use all of its CPU time still runs timers punctually.
+func watchCPUs(idle func() time.Duration) (stalled func() bool) {
+	began, idleBefore, late := time.Now(), idle(), watchTimers()
+	return func() bool { return late() || idle()-idleBefore < time.Since(began)/10 }
+}
+
+// idleTime returns the time for which the CPUs have been idle since the boot.
+func idleTime() time.Duration {
+	text, err := os.ReadFile("/proc/uptime")
+	var up, idle float64
+	if _, scanErr := fmt.Sscan(string(text), &up, &idle); scanErr != nil {
+		panic(cmp.Or(err, scanErr)) // Any substitute would either hide losses or invent them.
+	}
+	return time.Duration(idle * float64(time.Second))
+}
+
+// watchTimers reports whether the timers of this process were late for at least a tenth of the time.
+func watchTimers() (late func() bool) {
 	const period = 50 * time.Millisecond
 	began, done, total := time.Now(), make(chan struct{}), make(chan time.Duration)
 	go func() {

@@ -155,13 +155,14 @@ func (s *stage) runSteps(ctx context.Context) ([]step, error) {
 		fmt.Fprintf(s.out, "%-16s %9d %7d %6d %6d %7d ms  %s\n", done.Step, done.Requests, done.Failed,
 			done.PerServer[cluster.RS1], done.PerServer[cluster.RS2], done.OutageMs, remark(done))
 	}
-	s.printTotal(load.Summarize(recorder.Await(time.Time{}, time.Now())))
+	s.printTotal(trial.Summary, load.Summarize(recorder.Await(time.Time{}, time.Now())))
 	return steps, nil
 }
 
 // printTotal covers the requests that no row shows: those between the steps, and those during the pod steps.
-func (s *stage) printTotal(sum load.Summary) {
-	fmt.Fprintf(s.out, "\nIn the whole run, %d of %d requests to %s failed.\n%s", sum.Failed, sum.Requests, vip, tally.Overload(sum.Late))
+func (s *stage) printTotal(trial, rest load.Summary) {
+	fmt.Fprintf(s.out, "\nIn the whole run, %d of %d requests to %s failed.\n", trial.Failed+rest.Failed, trial.Requests+rest.Requests, vip)
+	fmt.Fprint(s.out, tally.Overload(trial.Late+rest.Late))
 }
 
 func remark(s step) string {

@@ -86,7 +86,7 @@ func start(host string) error {
 }
 
 func client(vip string) tally.Client {
-	return tally.Client{Address: vip + ":80", Dial: network.Dial(network.Client), WatchForStalls: load.WatchTimers}
+	return tally.Client{Address: vip + ":80", Dial: network.Dial(network.Client), WatchForStalls: load.WatchCPUs}
 }
 
 // sendLoad runs until standard input ends. For each input line it writes a load.Summary, as JSON,

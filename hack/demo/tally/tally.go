@@ -27,7 +27,7 @@ func (c Client) options(rate int) load.Options {
 // Trial is the outcome of the requests that measure the machine's speed.
 type Trial struct {
 	// Rate is a quarter of the rate of consecutive answers, so that the client does not itself starve
-	// the emulated hosts. It is 0 if no request was answered.
+	// the emulated hosts. A failure lowers it only if overload may be the cause. It is 0 if no request was answered.
 	Rate int
 	// Summary must be reported, because these are the first requests to a VIP that claims to be ready.
 	Summary load.Summary
@@ -40,7 +40,7 @@ func (c Client) Try(ctx context.Context) Trial {
 	trial := Trial{Summary: load.Summarize(results)}
 	var answering time.Duration
 	for _, result := range results {
-		if result.Err == nil {
+		if result.Err == nil || result.Stalled {
 			answering += result.Took
 		}
 	}

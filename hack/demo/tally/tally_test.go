@@ -61,33 +61,43 @@ func TestOnlyLostAndRefusedRequestsFail(t *testing.T) {
 	}
 }
 
-func TestTrialReportsALossInsteadOfLoweringTheRate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		dials := 0
-		got := Client{Address: "192.0.2.1:80", Dial: func(context.Context, string, string) (net.Conn, error) {
-			if dials++; dials == 1 {
-				time.Sleep(stall)
+func TestTrialReportsALossAndLowersTheRateOnlyUnderOverload(t *testing.T) {
+	for stalled, rate := range map[bool]int{false: 25, true: 6} {
+		synctest.Test(t, func(t *testing.T) {
+			got := Client{Address: "192.0.2.1:80", WatchForStalls: always(stalled), Dial: losingTheFirstSYN()}.Try(t.Context())
+			if got.Rate != rate || got.Summary.Requests != 50 || got.Summary.Failed != 1 {
+				t.Errorf("stalled %t: got %+v, want the rate %d, and 1 failure in 50 requests", stalled, got, rate)
 			}
-			near, far := net.Pipe()
-			go func() {
-				defer far.Close()
-				_, _ = http.ReadRequest(bufio.NewReader(far))
-				time.Sleep(10 * time.Millisecond)
-				_, _ = io.WriteString(far, "HTTP/1.1 200 OK\r\n\r\n")
-			}()
-			return near, nil
-		}}.Try(t.Context())
-		if got.Rate != 25 || got.Summary.Requests != 50 || got.Summary.Failed != 1 {
-			t.Errorf("got %+v, want the rate 25, and 1 failure in 50 requests", got)
+		})
+	}
+}
+
+// losingTheFirstSYN dials a server that answers after 10 ms.
+func losingTheFirstSYN() load.Dial {
+	dials := 0
+	return func(context.Context, string, string) (net.Conn, error) {
+		if dials++; dials == 1 {
+			time.Sleep(stall)
 		}
-	})
+		near, far := net.Pipe()
+		go func() {
+			defer far.Close()
+			_, _ = http.ReadRequest(bufio.NewReader(far))
+			time.Sleep(10 * time.Millisecond)
+			_, _ = io.WriteString(far, "HTTP/1.1 200 OK\r\n\r\n")
+		}()
+		return near, nil
+	}
+}
+
+func always(stalled bool) func() func() bool {
+	return func() func() bool { return func() bool { return stalled } }
 }
 
 // startBriefly runs the client until its first request dials.
 func startBriefly(t *testing.T, address string, stalled bool) *load.Recorder {
-	watch := func() func() bool { return func() bool { return stalled } }
 	ctx, stop := context.WithCancel(t.Context())
-	recorder, wait := Client{Address: address, WatchForStalls: watch, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+	recorder, wait := Client{Address: address, WatchForStalls: always(stalled), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 		stop()
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}}.Start(ctx, 5)
