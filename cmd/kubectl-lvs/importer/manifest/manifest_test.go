@@ -16,7 +16,7 @@ func TestAWrongTypeIsReportedWithTheNamesOfTheFile(t *testing.T) {
 	}{
 		{"[100]", new([]string), "the value has the type number instead of string"},
 		{"{priority: high}", new(allocation), "priority has the type string instead of int"},
-		{"[{matchLabels: {example.org/Rack: 1}}]", new([]selector), "matchLabels.example.org/Rack has the type number instead of string"},
+		{"[{matchLabels: {example.org/Rack.7: 1}}]", new([]selector), "matchLabels.example.org/Rack.7 has the type number instead of string"},
 	} {
 		var node yaml.Node
 		if err := yaml.Unmarshal([]byte(tc.text), &node); err != nil {
