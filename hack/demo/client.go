@@ -64,8 +64,8 @@ func describe(sum load.Summary) string {
 	}
 	slices.Sort(answers)
 	text += "; answered by " + strings.Join(answers, ", ")
-	if sum.Late > 0 {
-		text += fmt.Sprintf(". This machine seems overloaded: %d of the answers were late", sum.Late)
+	if sum.Overloaded > 0 {
+		text += fmt.Sprintf(". This machine seems overloaded: %d of the requests were slow", sum.Overloaded)
 	}
 	return text
 }

@@ -32,13 +32,14 @@ const (
 
 // step is the client's view of one event, in the format of out/demo.json.
 type step struct {
-	Step      string         `json:"step"`
-	Requests  int            `json:"requests"`
-	Failed    int            `json:"failed"`
-	Late      int            `json:"late"`
-	PerServer map[string]int `json:"perServer"`
-	OutageMs  int64          `json:"outageMs"`
-	title     string
+	Step       string         `json:"step"`
+	Requests   int            `json:"requests"`
+	Failed     int            `json:"failed"`
+	Late       int            `json:"late"`
+	Overloaded int            `json:"overloaded"`
+	PerServer  map[string]int `json:"perServer"`
+	OutageMs   int64          `json:"outageMs"`
+	title      string
 }
 
 // add counts the requests of one more period.
@@ -46,6 +47,7 @@ func (s *step) add(sum load.Summary) {
 	s.Requests += sum.Requests
 	s.Failed += sum.Failed
 	s.Late += sum.Late
+	s.Overloaded += sum.Overloaded
 	s.OutageMs = max(s.OutageMs, sum.Outage.Milliseconds())
 	if s.PerServer == nil {
 		s.PerServer = map[string]int{}
@@ -255,17 +257,17 @@ func (d *demo) kubectl(ctx context.Context, args ...string) error {
 func (d *demo) summary() {
 	table := tabwriter.NewWriter(d.out, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(table, "EVENT\tREQUESTS\tFAILED\tLONGEST OUTAGE")
-	late := 0
+	var all step
 	for _, one := range d.steps {
-		late += one.Late
+		all.add(load.Summary{Late: one.Late, Overloaded: one.Overloaded})
 		fmt.Fprintf(table, "%s\t%d\t%d\t%d ms", one.title, one.Requests, one.Failed, one.OutageMs)
-		if one.Late > 0 {
+		if one.Overloaded > 0 {
 			fmt.Fprint(table, " (machine overloaded)")
 		}
 		fmt.Fprintln(table)
 	}
 	_ = table.Flush()
-	fmt.Fprint(d.out, tally.Overload(late))
+	fmt.Fprint(d.out, tally.Overload(all.Overloaded, all.Late))
 }
 
 func (d *demo) write(file string) error {

@@ -14,14 +14,14 @@ import (
 )
 
 func TestEventKeepsTheLossesBeforeIt(t *testing.T) {
-	const summaries = `{"Requests": 9, "Failed": 2, "Outage": 100000000, "PerServer": {"rs1": 7}} {"Requests": 40, "Late": 3, "PerServer": {"rs2": 40}}`
+	const summaries = `{"Requests": 9, "Failed": 2, "Outage": 100000000, "PerServer": {"rs1": 7}} {"Requests": 40, "Late": 3, "Overloaded": 4, "PerServer": {"rs2": 40}}`
 	var out bytes.Buffer
 	d := &demo{out: &out, client: &loadClient{requests: io.Discard, summaries: json.NewDecoder(strings.NewReader(summaries))}}
 	if err := d.event(t.Context(), "name", "Title", func() error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	want := []step{
-		{Step: "name", title: "Title", Requests: 40, Late: 3, PerServer: map[string]int{"rs2": 40}},
+		{Step: "name", title: "Title", Requests: 40, Late: 3, Overloaded: 4, PerServer: map[string]int{"rs2": 40}},
 		{Requests: 9, Failed: 2, OutageMs: 100, PerServer: map[string]int{"rs1": 7}},
 	}
 	if diff := cmp.Diff(want, append(d.steps, d.between), cmp.AllowUnexported(step{})); diff != "" {
@@ -31,7 +31,7 @@ func TestEventKeepsTheLossesBeforeIt(t *testing.T) {
 
 func TestOutputNamesOverloadOnlyAfterLateAnswers(t *testing.T) {
 	for _, late := range []int{0, 7} {
-		sum := load.Summary{Requests: 207, Failed: 2, Late: late, Outage: time.Second}
+		sum := load.Summary{Requests: 207, Failed: 2, Late: late, Overloaded: late, Outage: time.Second}
 		var out bytes.Buffer
 		d := &demo{out: &out, steps: make([]step, 2)}
 		d.steps[0].add(sum)

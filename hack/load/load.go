@@ -39,8 +39,8 @@ type Options struct {
 	// looks the same.
 	MaxStall time.Duration
 	// WatchForStalls tells overload from those losses. If it is set, it is called at the start of each
-	// request and its result at the end, and MaxStall applies only if that reports a stall.
-	WatchForStalls func() (stalled func() bool)
+	// request and its result at the end, and MaxStall applies only if that reports LateTimers.
+	WatchForStalls func() (end func() Stall)
 	Dial           Dial
 }
 
@@ -62,8 +62,8 @@ type Result struct {
 	Err error
 	// Late is set if the response arrived after the timeout, and MaxStall excused that.
 	Late bool
-	// Stalled is false only if WatchForStalls has ruled out overload.
-	Stalled bool
+	// Overloaded is set if the request outlasted the timeout, and WatchForStalls reported a stall.
+	Overloaded bool
 }
 
 // Recorder runs requests and keeps their results. It is safe for concurrent use.
@@ -121,9 +121,9 @@ func (r *Recorder) request(ctx context.Context) {
 	ctx, done := context.WithDeadline(ctx, deadline.Add(r.options.MaxStall))
 	defer done()
 	result := Result{Start: start}
-	stalled := func() bool { return true }
+	var endWatch func() Stall
 	if r.options.WatchForStalls != nil {
-		stalled = r.options.WatchForStalls()
+		endWatch = r.options.WatchForStalls()
 	}
 	if r.options.Network == "udp" {
 		result.Server, result.Err = requestUDP(ctx, r.options)
@@ -131,9 +131,14 @@ func (r *Recorder) request(ctx context.Context) {
 		result.Server, result.Err = requestHTTP(ctx, r.options, deadline)
 	}
 	result.Took = time.Since(start)
-	result.Late = result.Err == nil && r.options.MaxStall > 0 && start.Add(result.Took).After(deadline)
-	if result.Stalled = stalled(); result.Late && !result.Stalled {
-		result = Result{Start: start, Took: result.Took, Err: context.DeadlineExceeded}
+	slow := start.Add(result.Took).After(deadline)
+	result.Late = result.Err == nil && r.options.MaxStall > 0 && slow
+	if endWatch != nil {
+		stall := endWatch()
+		if result.Late && stall != LateTimers {
+			result = Result{Start: start, Took: result.Took, Err: context.DeadlineExceeded}
+		}
+		result.Overloaded = slow && stall != NoStall
 	}
 	record(result)
 }

@@ -27,14 +27,33 @@ func retransmitted(conn net.Conn) bool {
 	return found
 }
 
-// WatchCPUs is the WatchForStalls of a client that runs on the servers' CPUs.
-func WatchCPUs() (stalled func() bool) { return watchCPUs(idleTime) }
+// Stall is the evidence that a request lacked CPU time.
+type Stall int
 
-// watchCPUs needs two signs. A guest that the host does not run appears idle, but its timers are late.
-// A guest whose programs use all of its CPU time still runs timers punctually.
-func watchCPUs(idle func() time.Duration) (stalled func() bool) {
+const (
+	// NoStall rules overload out.
+	NoStall Stall = iota
+	// BusyCPUs means that the CPUs were hardly idle. That may have delayed the request, but it may also coincide with a loss.
+	BusyCPUs
+	// LateTimers means that the client itself did not run, as in a guest that gets no CPU time from its host.
+	LateTimers
+)
+
+// WatchCPUs is the WatchForStalls of a client that runs on the servers' CPUs.
+func WatchCPUs() (end func() Stall) { return watchCPUs(idleTime) }
+
+func watchCPUs(idle func() time.Duration) (end func() Stall) {
 	began, idleBefore, late := time.Now(), idle(), watchTimers()
-	return func() bool { return late() || idle()-idleBefore < time.Since(began)/10 }
+	return func() Stall {
+		switch {
+		case late():
+			return LateTimers
+		case idle()-idleBefore < time.Since(began)/10:
+			return BusyCPUs
+		default:
+			return NoStall
+		}
+	}
 }
 
 // idleTime returns the time for which the CPUs have been idle since the boot.

@@ -9,14 +9,14 @@ import (
 	"time"
 )
 
-func TestPunctualTimersShowAStallOnlyOnABusyCPU(t *testing.T) {
-	for idlePercent, want := range map[time.Duration]bool{0: true, 5: true, 20: false, 100: false} {
+func TestPunctualTimersLeaveTheDecisionToTheIdleTime(t *testing.T) {
+	for idlePercent, want := range map[time.Duration]Stall{0: BusyCPUs, 5: BusyCPUs, 20: NoStall, 100: NoStall} {
 		synctest.Test(t, func(t *testing.T) {
 			boot := time.Now().Add(-time.Hour)
 			stalled := watchCPUs(func() time.Duration { return time.Since(boot) * idlePercent / 100 })
 			time.Sleep(2 * time.Second)
 			if got := stalled(); got != want {
-				t.Errorf("with a CPU that is %d%% idle, stalled is %t", idlePercent, got)
+				t.Errorf("with a CPU that is %d%% idle, got the stall %d, want %d", idlePercent, got, want)
 			}
 		})
 	}
@@ -35,7 +35,7 @@ func TestAStoppedProcessShowsAStall(t *testing.T) {
 	if err := pause.Run(); err != nil {
 		t.Fatal(err)
 	}
-	if !stalled() {
+	if stalled() != LateTimers {
 		t.Error("half a second without a CPU does not count as a stall")
 	}
 }

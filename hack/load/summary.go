@@ -15,6 +15,8 @@ type Summary struct {
 	Reset int
 	// Late counts the answered requests that MaxStall excused.
 	Late int
+	// Overloaded counts the late requests, and the failed ones that overload may explain.
+	Overloaded int
 	// PerServer counts the answers of each real server.
 	PerServer map[string]int
 	// Outage is the longest time from the start of a failed request to the start of the next
@@ -34,6 +36,9 @@ func Summarize(results []Result) Summary {
 	reasons := map[string]struct{}{}
 	var first, down time.Time
 	for _, result := range results {
+		if result.Late || result.Overloaded {
+			s.Overloaded++
+		}
 		if result.Err == nil {
 			s.PerServer[result.Server]++
 			if result.Late {

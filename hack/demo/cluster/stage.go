@@ -162,7 +162,7 @@ func (s *stage) runSteps(ctx context.Context) ([]step, error) {
 // printTotal covers the requests that no row shows: those between the steps, and those during the pod steps.
 func (s *stage) printTotal(trial, rest load.Summary) {
 	fmt.Fprintf(s.out, "\nIn the whole run, %d of %d requests to %s failed.\n", trial.Failed+rest.Failed, trial.Requests+rest.Requests, vip)
-	fmt.Fprint(s.out, tally.Overload(trial.Late+rest.Late))
+	fmt.Fprint(s.out, tally.Overload(trial.Overloaded+rest.Overloaded, trial.Late+rest.Late))
 }
 
 func remark(s step) string {

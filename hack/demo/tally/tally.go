@@ -17,7 +17,7 @@ var Rule = fmt.Sprintf("A request fails if it is refused or takes more than %.1f
 type Client struct {
 	Address        string
 	Dial           load.Dial
-	WatchForStalls func() (stalled func() bool)
+	WatchForStalls func() (end func() load.Stall)
 }
 
 func (c Client) options(rate int) load.Options {
@@ -40,7 +40,7 @@ func (c Client) Try(ctx context.Context) Trial {
 	trial := Trial{Summary: load.Summarize(results)}
 	var answering time.Duration
 	for _, result := range results {
-		if result.Err == nil || result.Stalled {
+		if result.Err == nil || result.Overloaded {
 			answering += result.Took
 		}
 	}
@@ -56,12 +56,12 @@ func (c Client) Start(ctx context.Context, rate int) (recorder *load.Recorder, w
 	return load.Start(ctx, c.options(rate))
 }
 
-// Overload returns a paragraph about the given number of late answers, or nothing if there were none.
-func Overload(late int) string {
-	if late == 0 {
+// Overload returns a paragraph about the fields of a load.Summary with these names, or nothing if they are zero.
+func Overload(overloaded, late int) string {
+	if overloaded == 0 {
 		return ""
 	}
-	return fmt.Sprintf("\nThis machine seems overloaded: %d of the answers took more than %.1f s, although the client retransmitted nothing. They do not count as failed.\n"+
+	return fmt.Sprintf("\nThis machine seems overloaded: %d of the requests took more than %.1f s, and %d of those do not count as failed, because they only waited for the emulator.\n"+
 		"Overload also causes retransmissions and delays takeovers, so it may explain failures and outages above. Repeat the demo on an idle machine.\n",
-		late, load.Timeout.Seconds())
+		overloaded, load.Timeout.Seconds(), late)
 }

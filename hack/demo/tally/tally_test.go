@@ -22,19 +22,20 @@ import (
 const stall = 1500 * time.Millisecond
 
 func TestOnlyLostAndRefusedRequestsFail(t *testing.T) {
-	type outcome struct{ Failed, Late bool }
+	type outcome struct{ Failed, Late, Overloaded bool }
 	for name, tc := range map[string]struct {
 		// before runs before the client starts, and after when its first requests have stalled.
 		before func(*testing.T, net.Listener)
 		after  func(*httptest.Server)
-		idle   bool
+		stall  load.Stall
 		want   outcome
 	}{
-		"a late answer":                    {after: (*httptest.Server).Start, want: outcome{Late: true}},
-		"a late answer on an idle machine": {after: (*httptest.Server).Start, idle: true, want: outcome{Failed: true}},
-		"a lost SYN":                       {before: fillBacklog, after: (*httptest.Server).Start, want: outcome{Failed: true}},
-		"no answer":                        {want: outcome{Failed: true}},
-		"a refusal":                        {before: func(_ *testing.T, l net.Listener) { _ = l.Close() }, want: outcome{Failed: true}},
+		"a late answer":                    {after: (*httptest.Server).Start, stall: load.LateTimers, want: outcome{Late: true, Overloaded: true}},
+		"a late answer with busy CPUs":     {after: (*httptest.Server).Start, stall: load.BusyCPUs, want: outcome{Failed: true, Overloaded: true}},
+		"a late answer on an idle machine": {after: (*httptest.Server).Start, want: outcome{Failed: true}},
+		"a lost SYN":                       {before: fillBacklog, after: (*httptest.Server).Start, stall: load.LateTimers, want: outcome{Failed: true, Overloaded: true}},
+		"no answer":                        {stall: load.LateTimers, want: outcome{Failed: true, Overloaded: true}},
+		"a refusal":                        {before: func(_ *testing.T, l net.Listener) { _ = l.Close() }, stall: load.LateTimers, want: outcome{Failed: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -43,7 +44,7 @@ func TestOnlyLostAndRefusedRequestsFail(t *testing.T) {
 			if tc.before != nil {
 				tc.before(t, server.Listener)
 			}
-			recorder := startBriefly(t, server.Listener.Addr().String(), !tc.idle)
+			recorder := startBriefly(t, server.Listener.Addr().String(), tc.stall)
 			if tc.after != nil {
 				var later sync.WaitGroup
 				defer later.Wait()
@@ -54,7 +55,7 @@ func TestOnlyLostAndRefusedRequestsFail(t *testing.T) {
 				t.Fatal("the running request is missing from the results")
 			}
 			sum := load.Summarize(results[:1])
-			if diff := cmp.Diff(tc.want, outcome{Failed: sum.Failed == 1, Late: sum.Late == 1}); diff != "" {
+			if diff := cmp.Diff(tc.want, outcome{Failed: sum.Failed == 1, Late: sum.Late == 1, Overloaded: sum.Overloaded == 1}); diff != "" {
 				t.Errorf("%+v (-want +got):\n%s", results[0], diff)
 			}
 		})
@@ -62,11 +63,14 @@ func TestOnlyLostAndRefusedRequestsFail(t *testing.T) {
 }
 
 func TestTrialReportsALossAndLowersTheRateOnlyUnderOverload(t *testing.T) {
-	for stalled, rate := range map[bool]int{false: 25, true: 6} {
+	for name, tc := range map[string]struct {
+		watch func() func() load.Stall
+		rate  int
+	}{"not watched": {nil, 25}, "idle": {always(load.NoStall), 25}, "busy": {always(load.BusyCPUs), 6}} {
 		synctest.Test(t, func(t *testing.T) {
-			got := Client{Address: "192.0.2.1:80", WatchForStalls: always(stalled), Dial: losingTheFirstSYN()}.Try(t.Context())
-			if got.Rate != rate || got.Summary.Requests != 50 || got.Summary.Failed != 1 {
-				t.Errorf("stalled %t: got %+v, want the rate %d, and 1 failure in 50 requests", stalled, got, rate)
+			got := Client{Address: "192.0.2.1:80", WatchForStalls: tc.watch, Dial: losingTheFirstSYN()}.Try(t.Context())
+			if got.Rate != tc.rate || got.Summary.Requests != 50 || got.Summary.Failed != 1 {
+				t.Errorf("%s: got %+v, want the rate %d, and 1 failure in 50 requests", name, got, tc.rate)
 			}
 		})
 	}
@@ -90,14 +94,14 @@ func losingTheFirstSYN() load.Dial {
 	}
 }
 
-func always(stalled bool) func() func() bool {
-	return func() func() bool { return func() bool { return stalled } }
+func always(seen load.Stall) func() func() load.Stall {
+	return func() func() load.Stall { return func() load.Stall { return seen } }
 }
 
 // startBriefly runs the client until its first request dials.
-func startBriefly(t *testing.T, address string, stalled bool) *load.Recorder {
+func startBriefly(t *testing.T, address string, seen load.Stall) *load.Recorder {
 	ctx, stop := context.WithCancel(t.Context())
-	recorder, wait := Client{Address: address, WatchForStalls: always(stalled), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+	recorder, wait := Client{Address: address, WatchForStalls: always(seen), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 		stop()
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}}.Start(ctx, 5)
