@@ -3,6 +3,7 @@ package lan
 import (
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
@@ -20,6 +21,8 @@ type Host struct {
 	ingress   Ingress
 	ports     []*port
 	listener  *listener
+	// lastARPArrival is when the last ARP packet from this host arrives.
+	lastARPArrival time.Time
 }
 
 // Ingress stands for a rule that sees each ARP packet first. It returns a reply or nil, and whether

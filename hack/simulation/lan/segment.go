@@ -112,8 +112,10 @@ func (s *Segment) latency() time.Duration {
 }
 
 // transmit calls deliver, under mu, when a packet that is sent now arrives.
-func (s *Segment) transmit(deliver func()) {
-	time.AfterFunc(s.latency(), func() {
+func (s *Segment) transmit(deliver func()) { s.deliverAfter(s.latency(), deliver) }
+
+func (s *Segment) deliverAfter(delay time.Duration, deliver func()) {
+	time.AfterFunc(delay, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		deliver()
@@ -135,7 +137,10 @@ func (s *Segment) sendARP(from *Host, packet ethernet.ARP) {
 			receivers = append(receivers, to)
 		}
 	}
-	s.transmit(func() {
+	// A switch keeps the order of a host's frames, which decides what a receiver with a rate limit drops.
+	delay := max(s.latency(), time.Until(from.lastARPArrival)+time.Nanosecond)
+	from.lastARPArrival = time.Now().Add(delay)
+	s.deliverAfter(delay, func() {
 		for _, to := range receivers {
 			to.receiveARP(packet)
 		}
