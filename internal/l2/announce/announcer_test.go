@@ -56,7 +56,7 @@ func TestAdvertiseFollowsSchedule(t *testing.T) {
 			want = append(want, ethernet.Gratuitous(ownMAC, vip4)...)
 		}
 		b.expectFrames("within a second", append(want, ethernet.Gratuitous(ownMAC, vip4b)...), b.net.open(ethernet.IPv4).take())
-		b.advance(54500 * time.Millisecond)
+		b.advance(54 * time.Second)
 		if got := b.Stats().Announced; got != 10+9 {
 			t.Errorf("%d announcements after 55 s, want 10 and 9", got)
 		}

@@ -2,6 +2,7 @@ package announce
 
 import (
 	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,5 +38,26 @@ func TestRouterThatLimitsNDPLearnsAllVIPs(t *testing.T) {
 				t.Errorf("the router has learned %d of %d VIPs", len(learned), count)
 			}
 		})
+	}
+}
+
+// While a director is missing, each probe exhausts a router's limit for a moment. The period of the probes is one
+// second plus their duration, which depends on the pool's settings.
+func TestProbesNeverDisplaceAllLateAnnouncementsOfAVIP(t *testing.T) {
+	const exhausted, step = 240 * time.Millisecond, 10 * time.Millisecond
+	table := newSchedule(refresh)
+	for _, vip := range consecutive("192.0.2.1", 100) {
+		table.start(vip, epoch)
+	}
+	announcements := dueTimes(table, epoch.Add(time.Minute))
+	for period := time.Second; period <= 2*time.Second; period += step {
+		for phase := time.Duration(0); phase < period; phase += step {
+			arrives := func(at time.Duration) bool { return (at+phase)%period >= exhausted }
+			for vip, times := range announcements {
+				if late := times[firstSpread:len(announceOffsets)]; !slices.ContainsFunc(late, arrives) {
+					t.Fatalf("probes every %s displace the announcements of %s at %s", period, vip, late)
+				}
+			}
+		}
 	}
 }

@@ -8,12 +8,12 @@ import (
 
 // announceOffsets are the times of a VIP's announcements, relative to the first. The early ones are
 // close together because a lost announcement leaves clients with the old MAC address for 19 to 40 s
-// (measured with Linux). The late ones cover networks that were not yet forwarding. Each of the last
-// three has another fraction of a second, so that the probes of a missing director, which come once
-// a second and count against a router's limit, displace at most one of them.
+// (measured with Linux). The late ones cover networks that were not yet forwarding. The probes for a
+// missing director also count against a router's limit, and their period depends on the pool's settings.
+// The last three intervals grow by half a second each, so that no period of a second or more matches all.
 var announceOffsets = [...]time.Duration{
 	0, 50 * time.Millisecond, 150 * time.Millisecond, 400 * time.Millisecond,
-	time.Second, 2 * time.Second, 5 * time.Second, 21700 * time.Millisecond, 38350 * time.Millisecond, 55 * time.Second,
+	time.Second, 2 * time.Second, 5 * time.Second, 21 * time.Second, 37500 * time.Millisecond, 54500 * time.Millisecond,
 }
 
 // burstLength is the number of announcements in the initial burst.

@@ -30,7 +30,7 @@ func TestVIPIsAnnouncedInABurstAndThenRefreshed(t *testing.T) {
 
 	const ms, s = time.Millisecond, time.Second
 	want := []time.Duration{
-		0, 50 * ms, 150 * ms, 400 * ms, 1 * s, 2 * s, 5 * s, 21700 * ms, 38350 * ms, 55 * s, 115 * s, 175 * s,
+		0, 50 * ms, 150 * ms, 400 * ms, 1 * s, 2 * s, 5 * s, 21 * s, 37500 * ms, 54500 * ms, 114500 * ms, 174500 * ms,
 	}
 	if diff := cmp.Diff(want, dueTimes(table, epoch.Add(200*s))[vip4]); diff != "" {
 		t.Errorf("announcements of a single VIP (-want +got):\n%s", diff)
@@ -39,7 +39,7 @@ func TestVIPIsAnnouncedInABurstAndThenRefreshed(t *testing.T) {
 	table = newSchedule(refresh)
 	table.start(vip4, epoch)
 	table.start(vip6, epoch.Add(30*ms))
-	earlier := slices.Concat(want[:7], []time.Duration{13350 * ms, 30025 * ms, 46675 * ms, 85 * s, 145 * s})
+	earlier := slices.Concat(want[:7], []time.Duration{13 * s, 29250 * ms, 46 * s, 84500 * ms, 144500 * ms})
 	var later []time.Duration
 	for _, at := range want {
 		later = append(later, at+30*ms)
