@@ -7,7 +7,10 @@ import (
 )
 
 func TestAWrongTypeIsReportedWithTheNamesOfTheFile(t *testing.T) {
-	type allocation struct{ Priority int }
+	type allocation struct {
+		Priority   int
+		Namespaces []string
+	}
 	type selector struct{ MatchLabels map[string]string }
 	for _, tc := range []struct {
 		text string
@@ -16,6 +19,7 @@ func TestAWrongTypeIsReportedWithTheNamesOfTheFile(t *testing.T) {
 	}{
 		{"[100]", new([]string), "the value has the type number instead of string"},
 		{"{priority: high}", new(allocation), "priority has the type string instead of int"},
+		{"{namespaces: [a, 2024]}", new(allocation), "namespaces has the type number instead of string"},
 		{"[{matchLabels: {example.org/Rack.7: 1}}]", new([]selector), "matchLabels.example.org/Rack.7 has the type number instead of string"},
 	} {
 		var node yaml.Node
