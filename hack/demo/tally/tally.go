@@ -61,7 +61,7 @@ func Overload(overloaded, late int) string {
 	if overloaded == 0 {
 		return ""
 	}
-	return fmt.Sprintf("\nThis machine seems overloaded: %d of the requests took more than %.1f s, and %d of those do not count as failed, because they only waited for the emulator.\n"+
+	return fmt.Sprintf("\nThis machine seems overloaded: %d of the requests took more than %.1f s, and %d of those do not count as failed, because they only seemed to wait for the emulator.\n"+
 		"Overload also causes retransmissions and delays takeovers, so it may explain failures and outages above. Repeat the demo on an idle machine.\n",
 		overloaded, load.Timeout.Seconds(), late)
 }
