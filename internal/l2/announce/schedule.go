@@ -10,7 +10,8 @@ import (
 // close together because a lost announcement leaves clients with the old MAC address for 19 to 40 s
 // (measured with Linux). The late ones cover networks that were not yet forwarding. The probes for a
 // missing director also count against a router's limit, and their period depends on the pool's settings.
-// The last three intervals grow by half a second each, so that no period of a second or more matches all.
+// The last three intervals grow by half a second each. If a probe exhausts the limit for less than a quarter
+// of a second, no period of a second or more then displaces all three announcements.
 var announceOffsets = [...]time.Duration{
 	0, 50 * time.Millisecond, 150 * time.Millisecond, 400 * time.Millisecond,
 	time.Second, 2 * time.Second, 5 * time.Second, 21 * time.Second, 37500 * time.Millisecond, 54500 * time.Millisecond,
