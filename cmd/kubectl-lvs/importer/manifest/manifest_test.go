@@ -20,6 +20,7 @@ func TestAWrongTypeIsReportedWithTheNamesOfTheFile(t *testing.T) {
 		{"[100]", new([]string), "the value has the type number instead of string"},
 		{"{priority: high}", new(allocation), "priority has the type string instead of int"},
 		{"{namespaces: [a, 2024]}", new(allocation), "namespaces has the type number instead of string"},
+		{"{matchLabels: {vlan.100: true}}", new(selector), "matchLabels.vlan.100 has the type bool instead of string"},
 		{"[{matchLabels: {example.org/Rack.7: 1}}]", new([]selector), "matchLabels.example.org/Rack.7 has the type number instead of string"},
 	} {
 		var node yaml.Node
