@@ -40,7 +40,7 @@ func reportsStatus(t *testing.T, s *suite) {
 	}
 	display := s.virtualServer(t, "shown").Status.Display
 	if want := (v1alpha1.VirtualServerDisplay{
-		Addresses: "192.168.11.202", Ports: "80/TCP", Methods: "DR", RealServers: "2/2", Directors: director1,
+		Addresses: "192.168.11.202", Ports: "80/TCP", Methods: "DR", RealServers: "2/2", Directors: director1, Health: "Healthy",
 	}); display == nil || *display != want {
 		t.Errorf("display = %+v, want %+v", display, want)
 	}
